@@ -27,7 +27,6 @@ func (e Error) Code() string {
 
 // Errors of arguments and types, used by many commands.
 const (
-	ErrGeneric              Error = "ERR"
 	ErrSyntax               Error = "ERR syntax error"
 	ErrWrongType            Error = "WRONGTYPE Operation against a key holding the wrong kind of value"
 	ErrNoSuchKey            Error = "ERR no such key"
@@ -90,18 +89,15 @@ const (
 	ErrTimeoutNotInteger    Error = "ERR timeout is not an integer or out of range"
 	ErrInvalidCursor        Error = "ERR invalid cursor"
 	ErrDBIndexOutOfRange    Error = "ERR DB index is out of range"
-	ErrInvalidDBIndex       Error = "ERR invalid DB index"
 	ErrInvalidFirstDBIndex  Error = "ERR invalid first DB index"
 	ErrInvalidSecondDBIndex Error = "ERR invalid second DB index"
 	ErrNXAndXXGTLT          Error = "ERR NX and XX, GT or LT options at the same time are not compatible"
 	ErrGTAndLT              Error = "ERR GT and LT options at the same time are not compatible"
 	ErrKeysGreaterThanArgs  Error = "ERR Number of keys can't be greater than number of args"
-	ErrKeysNegative         Error = "ERR Number of keys can't be negative"
 	ErrNumKeysPositive      Error = "ERR numkeys should be greater than 0"
 	ErrCountPositive        Error = "ERR count should be greater than 0"
 	ErrBusyKey              Error = "BUSYKEY Target key name already exists."
 	ErrBadDataFormat        Error = "ERR Bad data format"
-	ErrDumpPayload          Error = "ERR DUMP payload version or checksum are wrong"
 	ErrInvalidTTL           Error = "ERR Invalid TTL value, must be >= 0"
 	ErrInvalidIdleTime      Error = "ERR Invalid IDLETIME value, must be >= 0"
 	ErrInvalidFreq          Error = "ERR Invalid FREQ value, must be >= 0 and <= 255"
@@ -109,7 +105,6 @@ const (
 	ErrLFU                  Error = "ERR An LFU maxmemory policy is selected, idle time not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust."
 	ErrLCSNeedsStrings      Error = "ERR The specified keys must contain string values"
 	ErrLCSLenAndIdx         Error = "ERR If you want both the length and indexes, please just use IDX."
-	ErrLCSTooLong           Error = "ERR String too long for LCS"
 )
 
 // Errors of streams.
@@ -191,7 +186,6 @@ const (
 	ErrNoScript            Error = "NOSCRIPT No matching script. Please use EVAL."
 	ErrBusyScript          Error = "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE."
 	ErrBusyFunction        Error = "BUSY Redis is busy running a script. You can only call FUNCTION KILL or SHUTDOWN NOSAVE."
-	ErrBusyModule          Error = "BUSY Redis is busy running a module command."
 	ErrNotBusy             Error = "NOTBUSY No scripts in execution right now."
 	ErrScriptUnknown       Error = "ERR Unknown Redis command called from script"
 	ErrScriptArity         Error = "ERR Wrong number of args calling Redis command from script"
@@ -270,7 +264,6 @@ const (
 	ErrFailoverForce       Error = "ERR FAILOVER with force option requires both a timeout and target HOST and IP."
 	ErrFailoverNotReplica  Error = "ERR FAILOVER target HOST and PORT is not a replica."
 	ErrFailoverNotOnline   Error = "ERR FAILOVER target replica is not online."
-	ErrSyncPending         Error = "ERR SYNC and PSYNC are invalid with pending output"
 	ErrWaitOnReplica       Error = "ERR WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if a replica is configured to be writable (which is not the default) writes to replicas are just local and are not propagated."
 	ErrWaitAOFOnReplica    Error = "ERR WAITAOF cannot be used with replica instances. Please also note that writes to replicas are just local and are not propagated."
 	ErrWaitAOFNoAOF        Error = "ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled."
@@ -282,7 +275,6 @@ const (
 // Errors of administration.
 const (
 	ErrSaveInProgress     Error = "ERR Background save already in progress"
-	ErrRewriteInProgress  Error = "ERR Background append only file rewriting already in progress"
 	ErrNoConfigFile       Error = "ERR The server is running without a config file"
 	ErrNoSuchClient       Error = "ERR No such client"
 	ErrShutdown           Error = "ERR Errors trying to SHUTDOWN. Check logs."

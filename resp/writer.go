@@ -447,15 +447,6 @@ func (w *Writer) EndSet(m Mark, n int) {
 	}
 }
 
-// EndPush is like EndArray for an out-of-band message.
-func (w *Writer) EndPush(m Mark, n int) {
-	if w.Proto >= RESP3 {
-		w.end(m, '>', n)
-	} else {
-		w.end(m, '*', n)
-	}
-}
-
 // EndNullArray turns a deferred aggregate, and whatever was written since, into the null array.
 func (w *Writer) EndNullArray(m Mark) {
 	w.Truncate(m.at)

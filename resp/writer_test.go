@@ -53,7 +53,6 @@ func TestWriterForms(t *testing.T) {
 		{"deferred array", func(w *Writer) { m := w.Defer(); w.Int(1); w.EndArray(m, 1) }, "*1\r\n:1\r\n", "*1\r\n:1\r\n"},
 		{"deferred map", func(w *Writer) { m := w.Defer(); w.Int(1); w.Int(2); w.EndMap(m, 1) }, "*2\r\n:1\r\n:2\r\n", "%1\r\n:1\r\n:2\r\n"},
 		{"deferred set", func(w *Writer) { m := w.Defer(); w.EndSet(m, 0) }, "*0\r\n", "~0\r\n"},
-		{"deferred push", func(w *Writer) { m := w.Defer(); w.EndPush(m, 0) }, "*0\r\n", ">0\r\n"},
 		{"deferred null", func(w *Writer) { w.OK(); m := w.Defer(); w.Int(1); w.EndNullArray(m) }, "+OK\r\n*-1\r\n", "+OK\r\n_\r\n"},
 	}
 	for _, f := range forms {

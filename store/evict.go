@@ -5,7 +5,6 @@ import (
 
 	"github.com/sextantdb/sextant/store/arena"
 	"github.com/sextantdb/sextant/store/slot"
-	"github.com/sextantdb/sextant/store/value"
 )
 
 // Policy is a maxmemory-policy.
@@ -32,16 +31,6 @@ func policyNames() [11]string {
 
 // String is the name in redis.conf.
 func (p Policy) String() string { return policyNames()[p] }
-
-// ParsePolicy reads a name of redis.conf in any letter case.
-func ParsePolicy(name string) (Policy, bool) {
-	for i, n := range policyNames() {
-		if value.EqualFold([]byte(name), n) {
-			return Policy(i), true
-		}
-	}
-	return 0, false
-}
 
 // LFU reports whether access clocks are LFU counters under p, else they are LRU times.
 func (p Policy) LFU() bool { return p == AllKeysLFU || p == VolatileLFU }

@@ -5,22 +5,13 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/arena"
 	"github.com/sextantdb/sextant/store/slot"
-	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 )
-
-func TestPolicyNames(t *testing.T) {
-	for p := store.NoEviction; p <= store.AllKeysLRM; p++ {
-		got, ok := store.ParsePolicy(p.String())
-		require.True(t, ok)
-		require.Equal(t, p, got)
-	}
-	_, ok := store.ParsePolicy("lru")
-	require.False(t, ok)
-}
 
 // evict makes 1000 keys, of which the first hundred are the ones that should go, and
 // reports how many of the first fifty evicted are among them.

@@ -407,7 +407,7 @@ func TestDeletedHeadersCountAsFragmentation(t *testing.T) {
 	})
 }
 
-// Programs written against release 0.1.0 may keep an object and store it again.
+// Without PoolObjects, a caller may keep an object and store it again.
 func TestObjectsOutliveTheirKeysByDefault(t *testing.T) {
 	for _, typ := range objectTypes {
 		s, err := New(Options{Stripes: 1})

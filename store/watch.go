@@ -92,14 +92,6 @@ func (w *Watch) Key() string {
 	return w.rec.key
 }
 
-// DB is its database.
-func (w *Watch) DB() int {
-	if w.rec == nil {
-		return 0
-	}
-	return int(w.rec.db)
-}
-
 func (st *stripe) touchWatched(db int, key []byte) {
 	if rec := st.watches.GetBytes(db, key); rec != nil {
 		rec.version++

@@ -169,9 +169,8 @@ type Agent struct {
 	told     identity
 	// up holds the nodes that have a control connection, known to the machine or not yet; late
 	// are those that the machine has come to know after their connection came.
-	up       map[bus.NodeID]string
-	late     []bus.NodeID
-	repaired string
+	up   map[bus.NodeID]string
+	late []bus.NodeID
 }
 
 type identity struct {
@@ -219,7 +218,7 @@ func Open(o Options) (*Agent, error) {
 		return nil, fmt.Errorf("Unrecoverable error: cluster configuration file %s: %w", path, err)
 	}
 	a := &Agent{
-		opt: o, endpoint: o.Endpoint, repaired: loaded.Repaired,
+		opt: o, endpoint: o.Endpoint,
 		inbox: make(chan core.Input, maxInbox), admin: make(chan adminCall, maxAdmin), poke: make(chan struct{}, 1),
 		probe: make(chan probeCall, maxProbes), quit: make(chan struct{}), done: make(chan struct{}),
 		pending: map[uint64]func(core.AdminReply){}, resets: map[uint64]*slot.Set{}, up: map[bus.NodeID]string{},
@@ -248,9 +247,6 @@ func Open(o Options) (*Agent, error) {
 	a.step(core.Input{Kind: core.InPersisted, Tok: saved.Tok})
 	return a, nil
 }
-
-// Repaired tells what was cut off a damaged state file at Open, "" when nothing was.
-func (a *Agent) Repaired() string { return a.repaired }
 
 // Start runs the loop over links, which must deliver to a (Receive, LinkUp, LinkDown).
 func (a *Agent) Start(links Transport) {

@@ -45,9 +45,8 @@ func (h *parkHost) Finish(reply func(w *resp.Writer)) bool                { h.re
 
 type fakeConn struct{ command.Conn }
 
-func (fakeConn) Addr() string      { return "127.0.0.1:1" }
-func (fakeConn) LocalAddr() string { return "127.0.0.1:2" }
-func (fakeConn) CloseAfterReply()  {}
+func (fakeConn) Addr() string     { return "127.0.0.1:1" }
+func (fakeConn) CloseAfterReply() {}
 
 func newShell(t testing.TB, a *Agent) *shell {
 	table, err := command.New(nil, Commands(a))

@@ -168,7 +168,7 @@ func TestMessagesGoWhereTheyAreWanted(t *testing.T) {
 	require.True(t, *sub.subscribe(s, channel.Channel, "a"), "nobody has been told anything, so nobody need confirm")
 
 	for range 5 {
-		pub.f.Publish([]byte("a"), []byte("x"), false)
+		pub.f.Offer([]byte("a"), []byte("x"), false)
 		w.flow()
 	}
 	require.Len(t, sub.got, 5)
@@ -179,11 +179,11 @@ func TestMessagesGoWhereTheyAreWanted(t *testing.T) {
 	o := other.r.NewSubscriber(other)
 	confirmed := other.subscribe(o, channel.Channel, "a")
 	require.False(t, *confirmed)
-	pub.f.Publish([]byte("a"), []byte("too early"), false)
+	pub.f.Offer([]byte("a"), []byte("too early"), false)
 	w.flow()
 	require.True(t, *confirmed)
 	require.Empty(t, other.got)
-	pub.f.Publish([]byte("a"), []byte("in time"), false)
+	pub.f.Offer([]byte("a"), []byte("in time"), false)
 	w.flow()
 	require.Len(t, other.got, 1)
 
@@ -191,14 +191,14 @@ func TestMessagesGoWhereTheyAreWanted(t *testing.T) {
 	confirmed = other.subscribe(o, channel.Pattern, "*")
 	w.flow()
 	require.True(t, *confirmed)
-	pub.f.Publish([]byte("zzz"), []byte("x"), false)
+	pub.f.Offer([]byte("zzz"), []byte("x"), false)
 	w.flow()
 	require.Len(t, other.got, 2)
 	o.Close()
 	other.f.Tidy()
 	w.flow()
 	before := pub.f.Stats.Spared.Load()
-	pub.f.Publish([]byte("a"), []byte("x"), false)
+	pub.f.Offer([]byte("a"), []byte("x"), false)
 	w.flow()
 	require.Equal(t, before+1, pub.f.Stats.Spared.Load())
 }
@@ -206,14 +206,14 @@ func TestMessagesGoWhereTheyAreWanted(t *testing.T) {
 func TestKnowledgeEndsWithItsConnection(t *testing.T) {
 	w := newNet(t, 2)
 	pub, sub := w.nodes[0], w.nodes[1]
-	pub.f.Publish([]byte("a"), []byte("x"), false)
+	pub.f.Offer([]byte("a"), []byte("x"), false)
 	w.flow()
-	pub.f.Publish([]byte("a"), []byte("x"), false)
+	pub.f.Offer([]byte("a"), []byte("x"), false)
 	require.EqualValues(t, 1, pub.f.Stats.Spared.Load())
 	w.cut(0, 1)
 	s := sub.r.NewSubscriber(sub)
 	require.True(t, *sub.subscribe(s, channel.Channel, "a"), "whoever is not connected need not confirm")
-	pub.f.Publish([]byte("a"), []byte("y"), false)
+	pub.f.Offer([]byte("a"), []byte("y"), false)
 	w.flow()
 	require.Len(t, sub.got, 1, "and sends everything again")
 }
@@ -222,7 +222,7 @@ func TestKnowledgeEndsWithItsConnection(t *testing.T) {
 func TestSilentPeer(t *testing.T) {
 	w := newNet(t, 2)
 	pub, sub := w.nodes[0], w.nodes[1]
-	pub.f.Publish([]byte("a"), []byte("x"), false)
+	pub.f.Offer([]byte("a"), []byte("x"), false)
 	w.flow()
 	names := [][]byte{[]byte("a")}
 	ready := make(chan struct{})
@@ -235,7 +235,7 @@ func TestSilentPeer(t *testing.T) {
 	require.NotZero(t, sub.Standing(id(0)))
 	w.flow()
 	sub.r.NewSubscriber(sub).Join(channel.Channel, names[0])
-	pub.f.Publish(names[0], []byte("y"), false)
+	pub.f.Offer(names[0], []byte("y"), false)
 	w.flow()
 	require.Len(t, sub.got, 1)
 }
@@ -243,7 +243,7 @@ func TestSilentPeer(t *testing.T) {
 func TestManyBucketsAreEverything(t *testing.T) {
 	w := newNet(t, 2)
 	pub, sub := w.nodes[0], w.nodes[1]
-	pub.f.Publish([]byte("a"), []byte("x"), false)
+	pub.f.Offer([]byte("a"), []byte("x"), false)
 	w.flow()
 	s := sub.r.NewSubscriber(sub)
 	for i := range 2 * maxBuckets {
@@ -253,7 +253,7 @@ func TestManyBucketsAreEverything(t *testing.T) {
 	}
 	require.LessOrEqual(t, sub.f.Stats.Waits.Load(), int64(maxBuckets+1))
 	for i := range 2 * maxBuckets {
-		pub.f.Publish(fmt.Append(nil, "channel-", i), []byte("x"), false)
+		pub.f.Offer(fmt.Append(nil, "channel-", i), []byte("x"), false)
 	}
 	w.flow()
 	require.Len(t, sub.got, 2*maxBuckets)
@@ -264,22 +264,22 @@ func TestLongMessages(t *testing.T) {
 	pub, sub := w.nodes[0], w.nodes[1]
 	sub.r.NewSubscriber(sub).Join(channel.Pattern, []byte("*"))
 	long := bytes.Repeat([]byte("0123456789"), partBytes/4)
-	pub.f.Publish([]byte("a"), long, false)
-	pub.f.Publish([]byte("a"), []byte("short"), false)
+	pub.f.Offer([]byte("a"), long, false)
+	pub.f.Offer([]byte("a"), []byte("short"), false)
 	w.flow()
 	require.Len(t, sub.got, 2)
 	require.Contains(t, sub.got[0], string(long))
 	// A part that is lost loses its message and no other.
-	pub.f.Publish([]byte("a"), long, false)
+	pub.f.Offer([]byte("a"), long, false)
 	w.mu.Lock()
 	q := w.links[[2]int{0, 1}].queues
 	q[1] = append(q[1][:1:1], q[1][2:]...)
 	w.mu.Unlock()
-	pub.f.Publish([]byte("a"), long, false)
+	pub.f.Offer([]byte("a"), long, false)
 	w.flow()
 	require.Len(t, sub.got, 3)
 	require.Positive(t, sub.f.Stats.Torn.Load())
-	pub.f.Publish(long, []byte("to a long name"), false)
+	pub.f.Offer(long, []byte("to a long name"), false)
 	w.flow()
 	require.Len(t, sub.got, 4)
 	require.Contains(t, sub.got[3], string(long))
@@ -341,7 +341,7 @@ func TestConfirmedSubscribersMissNothing(t *testing.T) {
 						owed[c.n][payload] = true
 					}
 				}
-				from.f.Publish([]byte(name), []byte(payload), false)
+				from.f.Offer([]byte(name), []byte(payload), false)
 				if rng.IntN(2) == 0 {
 					w.flow()
 				}

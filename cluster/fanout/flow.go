@@ -31,9 +31,6 @@ func (l noFlow) Queue(to bus.NodeID, frames [][]byte) (queued, full bool) {
 func (noFlow) AwaitRoom(_ bus.NodeID, ready func()) { ready() }
 func (noFlow) Busy(bus.NodeID, time.Duration) bool  { return false }
 
-// Publish is Offer for a caller that ignores backpressure.
-func (f *Fanout) Publish(channel, payload []byte, sharded bool) { f.Offer(channel, payload, sharded) }
-
 // Offer sends a message to the other nodes that may have subscribers. It keeps neither slice. If that fills the queue for a
 // node, it returns a function that calls ready when the publisher may continue; otherwise nil.
 func (f *Fanout) Offer(channel, payload []byte, sharded bool) (await func(ready func())) {

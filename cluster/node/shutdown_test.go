@@ -63,7 +63,7 @@ func TestServerCanStartOnceShutdownHasClosedItsCaller(t *testing.T) {
 	require.Equal(t, "PONG", c.read())
 	c.closed()
 	var lock aof.Lock
-	require.NoError(t, lock.Acquire(dir, "appendonlydir", "appendonly.aof"))
+	require.NoError(t, lock.AcquireOrWarn(dir, "appendonlydir", "appendonly.aof", func(err error) { t.Error(err) }))
 	lock.Release()
 	state, err := os.Open(filepath.Join(dir, "nodes.conf"))
 	require.NoError(t, err)

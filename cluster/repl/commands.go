@@ -118,15 +118,6 @@ func (e *primarySide) shakeOf(id int64) *handshake {
 	return h
 }
 
-// Forget drops what a client said with REPLCONF; the node may call it when one disconnects.
-func (e *Engine) Forget(sessionID int64) { e.asPrimary.forget(sessionID) }
-
-func (e *primarySide) forget(sessionID int64) {
-	e.mu.Lock()
-	e.takeShake(sessionID)
-	e.mu.Unlock()
-}
-
 // takeShake removes and returns a client's handshake. REQUIRES: e.mu.
 func (e *primarySide) takeShake(id int64) (h handshake) {
 	if p := e.handshakes[id]; p != nil {

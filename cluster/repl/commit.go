@@ -1,9 +1,7 @@
 package repl
 
 import (
-	"context"
 	"math"
-	"time"
 
 	"github.com/sextantdb/sextant/cluster/shard/commit"
 )
@@ -18,7 +16,7 @@ type Replies interface {
 	Written() int64
 	// FlushAOF asks the AOF to write what the journal holds.
 	FlushAOF()
-	// InSyncChanged announces a new result of Engine.InSync, in either consistency mode.
+	// InSyncChanged announces a new result of commit.Tracker.Report, in either consistency mode.
 	InSyncChanged()
 	// SendReplies calls f, and sends the replies that f has released on the same goroutine. The caller holds no lock.
 	SendReplies(f func())
@@ -106,18 +104,4 @@ func (e *Engine) AOFSynced() {
 	if l := e.asReplica.currentLink(); l != nil {
 		l.ackSync()
 	}
-}
-
-// Acks returns how many replicas have acknowledged offset, and how many are online and have acknowledged anything.
-func (e *Engine) Acks(offset int64) (reached, online int) {
-	at, _ := e.commits.Check(commit.Goal{Level: commit.Applied, Offset: offset})
-	all, _ := e.commits.Check(commit.Goal{Level: commit.Applied, Offset: 1})
-	return at.Replicas, all.Replicas
-}
-
-// AwaitAcks returns when that many replicas have acknowledged offset, this node is a replica, or limit has passed.
-func (e *Engine) AwaitAcks(offset int64, replicas int, limit time.Duration) {
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
-	defer cancel()
-	_ = e.commits.WaitFor(ctx, commit.Goal{Level: commit.Applied, Offset: offset, Replicas: replicas}) // see Acks for the outcome
 }

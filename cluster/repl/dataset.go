@@ -14,16 +14,6 @@ import (
 	"github.com/sextantdb/sextant/store/value"
 )
 
-// Exclusive makes Deps.Exclusive of a store.
-func Exclusive(s *store.Store, now func() int64) func(f func()) {
-	return func(f func()) {
-		var t store.Txn
-		t.BeginAll(s, now())
-		defer t.End()
-		f()
-	}
-}
-
 // WriteRDB writes what in delivers of snap to w. at is the place in the stream.
 type WriteRDB func(ctx context.Context, w io.Writer, snap *snapshot.Snapshot, in *snapshot.Stream, at rdb.Replication, req SaveRequest) error
 

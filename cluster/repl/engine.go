@@ -131,14 +131,6 @@ func (e *Engine) Configure(o Options) error {
 // IsReplica reports whether we follow a primary. It changes only while all stripes are held.
 func (e *Engine) IsReplica() bool { return e.replica.Load() }
 
-// Primary is whom we follow, "" when nobody.
-func (e *Engine) Primary() (host string, port int) {
-	if l := e.asReplica.currentLink(); l != nil {
-		return l.host, l.port
-	}
-	return "", 0
-}
-
 // Status is what gates and the cluster machine look at.
 type Status struct {
 	Replica bool
@@ -190,13 +182,6 @@ func (e *Engine) Stale() bool {
 
 // Quiesce calls Stream.Quiesce.
 func (e *Engine) Quiesce() (release func()) { return e.Stream.Quiesce() }
-
-// Tap opens a cursor for the append-only file at the end of the stream. db is the database selected
-// there, or -1: the stream says it itself before it matters. REQUIRES: every stripe, after Quiesce.
-func (e *Engine) Tap() (c *Cursor, db int) { return e.Stream.Tap(), e.Stream.TapDB() }
-
-// Mark is the stream's end, with db as of Tap. REQUIRES: as Tap.
-func (e *Engine) Mark() (total int64, db int) { return e.Stream.Mark(), e.Stream.TapDB() }
 
 // Follow makes us a replica of host:port. It reports false when we follow it already. Replicas
 // of ours stay: they are disconnected only when our history turns out to be another one.
@@ -306,15 +291,6 @@ func (e *Engine) promoteLocked() {
 // the offset stands still while writes are paused for a manual failover. PINGs go on as failover.pings says; what
 // acknowledgements somebody wants meanwhile are asked for when it is over.
 func (e *Engine) PauseFeed(on bool) { e.asPrimary.pauseFeed(on) }
-
-// GoodReplicas is how many replicas are current, have not diverged and lag at most min-replicas-max-lag.
-func (e *Engine) GoodReplicas() int {
-	o := e.opts.Load()
-	if o.MinReplicas == 0 || o.MinReplicasMaxLag == 0 {
-		return 0
-	}
-	return e.asPrimary.goodReplicas(o)
-}
 
 // EnoughReplicas is the gate of min-replicas-to-write. It takes no lock; it is as fresh as the
 // last tick or acknowledgement.

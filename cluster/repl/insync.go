@@ -45,26 +45,3 @@ func (e *Engine) Require(r Requirement) {
 	}
 	e.commits.Require(set)
 }
-
-// Shortage returns a nonzero number while the in-sync set has fewer than Options.MinCopies copies. Each shortage
-// has a new number.
-func (e *Engine) Shortage() (number uint64, excused bool) { return e.commits.Shortage() }
-
-// Excuse lets reads proceed during the given shortage. The caller must first refuse new writes and replace the
-// held replies with errors.
-func (e *Engine) Excuse(shortage uint64) { e.commits.Excuse(shortage) }
-
-// Alone reports whether this node commits without any replica.
-func (e *Engine) Alone() bool { return e.commits.Alone() }
-
-// InSync describes the members of the Requirement with that token, with one bit for each: those that have every
-// committed write, and those that have delayed a commit for AckTimeout. Call it
-// several times per AckTimeout.
-func (e *Engine) InSync() (token uint64, caught, late uint64) {
-	r := e.commits.Report()
-	return r.Token, r.Caught, r.Late
-}
-
-// Lag returns how many bytes the slowest member of the in-sync set has not acknowledged, and the number of members
-// other than this node.
-func (e *Engine) Lag() (bytes int64, members int) { return e.commits.Lag() }

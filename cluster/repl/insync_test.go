@@ -73,28 +73,28 @@ func TestInSyncReplicaIsAnotherMember(t *testing.T) {
 func TestInSyncShortage(t *testing.T) {
 	p := newStrictNode(t, "a", func(o *Options) { o.MinCopies = 2 })
 	p.e.Require(Requirement{Token: 1})
-	first, excused := p.e.Shortage()
+	first, excused := p.e.commits.Shortage()
 	require.NotZero(t, first)
 	require.False(t, excused)
 	require.Less(t, p.committed.Load(), p.least.Load())
-	require.False(t, p.e.Alone())
-	p.e.Excuse(first)
+	require.False(t, p.e.commits.Alone())
+	p.e.commits.Excuse(first)
 	p.told()
-	require.True(t, p.e.Alone())
+	require.True(t, p.e.commits.Alone())
 
 	// Another one, of which nobody has seen to that yet.
 	o := p.e.Options()
 	o.MinCopies = 1
 	require.NoError(t, p.e.Configure(o))
-	short, _ := p.e.Shortage()
+	short, _ := p.e.commits.Shortage()
 	require.Zero(t, short)
 	o.MinCopies = 2
 	require.NoError(t, p.e.Configure(o))
 	require.Equal(t, "OK", dial(t, p.addr()).do("SET", "k", "v"))
-	p.e.Excuse(first)
+	p.e.commits.Excuse(first)
 	require.Less(t, p.committed.Load(), p.e.Stream.End())
-	second, _ := p.e.Shortage()
-	p.e.Excuse(second)
+	second, _ := p.e.commits.Shortage()
+	p.e.commits.Excuse(second)
 	p.told()
 }
 
@@ -103,7 +103,7 @@ func TestInSyncForTheFileAlone(t *testing.T) {
 	p, r := newStrictNode(t, "a"), newStrictNode(t, "b")
 	follow(t, r.testNode, p.port)
 	p.e.Require(Requirement{Token: 1, Members: []Member{*r.self.Load()}, AckTimeout: time.Second})
-	tap, _ := p.e.Tap()
+	tap := p.e.Stream.Tap()
 	defer tap.Close()
 	require.Equal(t, "OK", dial(t, p.addr()).do("SET", "k", "v"))
 	p.told()

@@ -212,14 +212,13 @@ type testConn struct {
 }
 
 func (c *testConn) Addr() string                     { return c.RemoteAddr().String() }
-func (c *testConn) LocalAddr() string                { return c.Conn.LocalAddr().String() }
 func (c *testConn) CloseAfterReply()                 {}
 func (c *testConn) Push([]byte)                      {}
 func (c *testConn) TakePushes()                      {}
 func (c *testConn) SetProto(int)                     {}
+func (c *testConn) SetPubSub(bool) {}
 func (c *testConn) Throttle() func()                 { return nil }
 func (c *testConn) PeekRequests(func([][]byte) bool) {}
-func (c *testConn) SetPubSub(bool)                   {}
 
 // testDispatcher implements Dispatcher for clients that are never paused.
 type testDispatcher struct{}

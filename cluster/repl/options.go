@@ -3,7 +3,6 @@ package repl
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 )
 
@@ -29,16 +28,6 @@ var loadModeNames = [...]string{LoadShadow: "swapdb", LoadFile: "disabled", Load
 
 // String is the name in redis.conf.
 func (m LoadMode) String() string { return loadModeNames[m] }
-
-// ParseLoadMode reads a name of redis.conf in any letter case.
-func ParseLoadMode(s string) (LoadMode, bool) {
-	for m, name := range loadModeNames {
-		if strings.EqualFold(s, name) {
-			return LoadMode(m), true
-		}
-	}
-	return 0, false
-}
 
 // Options are the settings that may change at run time: Engine.Configure replaces them whole.
 // The directive each stands for is in its comment.

@@ -224,13 +224,6 @@ func TestOptions(t *testing.T) {
 		_, err := New(Deps{Rand: zero{}}, o)
 		require.Error(t, err)
 	}
-	for _, m := range []LoadMode{LoadShadow, LoadFile, LoadOnEmpty} {
-		got, ok := ParseLoadMode(strings.ToUpper(m.String()))
-		require.True(t, ok)
-		require.Equal(t, m, got)
-	}
-	_, ok := ParseLoadMode("sometimes")
-	require.False(t, ok)
 
 	p := newNode(t)
 	o = p.e.Options()

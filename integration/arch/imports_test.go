@@ -79,7 +79,7 @@ func TestGroupsFormNoCycle(t *testing.T) {
 func TestServerImportsNoTool(t *testing.T) {
 	tools := []string{"cluster/tools", "cmd"}
 	forbid(t, "the server never imports a tool", func(file, imported string) bool {
-		// The embedded cluster is a tool that was released as part of package node.
+		// The embedded cluster is a tool, and part of the stable API of package node.
 		return within(imported, tools...) && !within(file, tools...) && file != "cluster/node/embedcluster.go"
 	})
 }

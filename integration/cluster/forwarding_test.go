@@ -76,7 +76,11 @@ func dialPlain(t *testing.T, addr string, o client.Options) plainClient {
 func (c plainClient) send(lines ...string) {
 	for _, line := range lines {
 		argv, _ := resp.SplitArgs([]byte(line), nil)
-		require.NoError(c.t, c.SendBytes(argv...))
+		var words []string
+		for _, word := range argv {
+			words = append(words, string(word))
+		}
+		require.NoError(c.t, c.Send(words...))
 	}
 	require.NoError(c.t, c.Flush())
 }

@@ -218,12 +218,6 @@ func (c *Client) Send(argv ...string) error {
 	return c.sendBuf()
 }
 
-// SendBytes is Send for byte slices.
-func (c *Client) SendBytes(argv ...[]byte) error {
-	c.buf = resp.AppendCommand(c.buf[:0], argv...)
-	return c.sendBuf()
-}
-
 // keptRequest is the largest request buffer that is kept for the next one.
 const keptRequest = 1 << 20
 

@@ -199,7 +199,7 @@ func TestReplicaLink(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := dial(t, server(t, script("PSYNC ? -1", "+FULLRESYNC abc 17\r\n"+wire+"*1\r\n$4\r\nPING\r\n")), Options{IOTimeout: time.Minute})
-			require.NoError(t, c.SendBytes([]byte("PSYNC"), []byte("?"), []byte("-1")))
+			require.NoError(t, c.Send("PSYNC", "?", "-1"))
 			require.NoError(t, c.Flush())
 			line, err := c.ReceiveLine()
 			require.NoError(t, err)

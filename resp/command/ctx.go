@@ -66,9 +66,8 @@ type Ctx struct {
 
 // Conn is what a handler may do with the connection it was called on.
 type Conn interface {
-	// Addr and LocalAddr are "ip:port" or "path:0" for the unix socket.
+	// Addr is "ip:port" or "path:0" for the unix socket.
 	Addr() string
-	LocalAddr() string
 	// CloseAfterReply closes the connection once everything in Out has been written.
 	CloseAfterReply()
 	// Push sends RESP behind the reply of the running command, whether or not the client wants

@@ -39,7 +39,7 @@ func families() [][]command.Command {
 		lists.Commands(lists.Options{}), lists.Blocking(lists.Options{}),
 		zset.Commands(zset.Options{}), zset.Blocking(zset.Options{}),
 		stream.Commands(stream.Options{}),
-		admin.BuiltinModules(),
+		admin.ConfiguredModules(nil, nil),
 		script.Commands(script.Deps{}),
 		txn.Commands(),
 		pubsub.Commands(pubsub.Deps{}),

@@ -51,7 +51,7 @@ func dataFamilies() [][]command.Command {
 		lists.Commands(lists.Options{Limits: value.UsualLimits}), lists.Blocking(lists.Options{Limits: value.UsualLimits}),
 		zsets, zset.Blocking(zset.Options{Limits: value.UsualLimits, Rand: dice.Uint64}),
 		stream.Commands(stream.Options{Limits: value.UsualLimits}), txn.Commands(),
-		admin.BuiltinModules(),
+		admin.ConfiguredModules(nil, nil),
 	}
 }
 

@@ -93,12 +93,11 @@ func crossProtocol(word []byte) bool { return command.Is(word, "POST") || comman
 // face adapts a connection for handlers.
 type face struct{ c *server.Conn }
 
-func (f face) Addr() string      { return f.c.Context.(*client).addr() }
-func (f face) LocalAddr() string { return f.c.LocalAddr() }
-func (f face) CloseAfterReply()  { f.c.CloseAfterReply() }
-func (f face) Push(b []byte)     { f.c.PushFrom(f.c.Loop(), b) }
-func (f face) TakePushes()       { f.c.TakePushes() }
-func (f face) SetProto(p int)    { f.c.SetProto(p) }
+func (f face) Addr() string     { return f.c.Context.(*client).addr() }
+func (f face) CloseAfterReply() { f.c.CloseAfterReply() }
+func (f face) Push(b []byte)    { f.c.PushFrom(f.c.Loop(), b) }
+func (f face) TakePushes()      { f.c.TakePushes() }
+func (f face) SetProto(p int)   { f.c.SetProto(p) }
 
 // PeekRequests lets a subscription see those that follow it in a pipeline.
 func (f face) PeekRequests(visit func(argv [][]byte) bool) { server.PeekRequests(f.c, visit) }

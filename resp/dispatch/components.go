@@ -14,7 +14,7 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// The released names of the components under internal. The components document the details. Any goroutine may call the methods.
+// Other packages reach the components under internal through this file. The components document the details. Any goroutine may call the methods.
 
 // PauseMode says which calls wait while clients are paused.
 type PauseMode = barrier.PauseMode

@@ -1,6 +1,7 @@
 package dispatch_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -377,8 +378,8 @@ func TestActiveExpiryIsPublished(t *testing.T) {
 		told += r.tape.take()
 		return r.s.DBSize(0) == 0 && strings.HasSuffix(told, "DEL k\n--")
 	}, time.Minute, time.Millisecond)
-	r.d.SetAdmission(dispatch.Admission{Replica: true})
-	c.send("SET k v PX 1").want("+OK")
+	r.d.SetAdmission(dispatch.Admission{Replica: true, ReadOnly: true})
+	require.NoError(t, r.d.NewApplier(session.Primary).Apply(bytes.Fields([]byte("SET k v PX 1"))))
 	r.awaitTicks(3) // housekeeping must leave the key alone
 	c.send("GET k").want("$-1")
 	assert.EqualValues(t, 1, r.s.DBSize(0), "a replica hides the key and waits for its primary")

@@ -27,9 +27,6 @@ const (
 	cellCount = (22 + 1 + 1) * half // powers 2^8 … 2^30, the lowest having two halves
 )
 
-// Record counts one duration.
-func (h *Histogram) Record(nanos int64) { h.record(nanos) }
-
 // record returns the number of bytes that it allocated.
 func (h *Histogram) record(nanos int64) int64 {
 	return h.addAt(cellOf(min(max(nanos, 1), maxNanos)), 1)

@@ -135,16 +135,6 @@ func (c *Commands) Stat(id int) (t Stat) {
 	return t
 }
 
-// Calls is the number of calls of all commands (total_commands_processed).
-func (c *Commands) Calls() (n int64) {
-	for _, s := range c.shards {
-		for i := range s.cmds {
-			n += s.cmds[i].calls.Load()
-		}
-	}
-	return n
-}
-
 // Latency is the histogram of command id over all shards, nil when it has no samples.
 func (c *Commands) Latency(id int) *Histogram {
 	var sum *Histogram

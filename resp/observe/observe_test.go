@@ -124,7 +124,7 @@ func TestPercentilesAgreeWithSorting(t *testing.T) {
 		v := int64(1) << rng.Intn(29)
 		v += rng.Int63n(v)
 		all = append(all, v)
-		h.Record(v)
+		h.record(v)
 	}
 	sort.Slice(all, func(i, j int) bool { return all[i] < all[j] })
 	for _, p := range []float64{0, 1, 50, 90, 99, 99.9, 100} {
@@ -136,7 +136,7 @@ func TestPercentilesAgreeWithSorting(t *testing.T) {
 func TestHistogramLevels(t *testing.T) {
 	var h Histogram
 	for _, us := range []int64{0, 1, 3, 3, 30, 1000, 5_000_000} {
-		h.Record(us * 1000)
+		h.record(us * 1000)
 	}
 	require.Equal(t, []Level{{1, 2}, {4, 4}, {33, 5}, {1056, 6}, {1073741, 7}}, h.Levels())
 	require.Empty(t, new(Histogram).Levels())

@@ -29,6 +29,5 @@ func TestConnectionAgeIgnoresTheWallClock(t *testing.T) {
 	mono.Add(int64(2 * time.Second))
 	require.Equal(t, 2*time.Second, conn.Numbers().Age)
 	require.Equal(t, 2*time.Second, conn.Numbers().Idle)
-	require.EqualValues(t, 9_000_000, conn.CreatedMs())
 	require.EqualValues(t, 3000, conn.Numbers().LastMs)
 }

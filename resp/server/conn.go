@@ -48,7 +48,6 @@ type Conn struct {
 	isShared  atomic.Bool // shared, for other goroutines
 	receiver  Receiver    // of an outbound connection; nil for a client
 	cert      *x509.Certificate
-	createdMs int64
 	createdAt int64 // in Mono
 	sock      socket
 
@@ -161,9 +160,6 @@ func (c *Conn) Loopback() bool { return c.unix || isLoopback(c.addr) }
 
 // FD returns the descriptor number that CLIENT LIST shows, or −1.
 func (c *Conn) FD() int { return c.sock.fd() }
-
-// CreatedMs returns when the connection was accepted.
-func (c *Conn) CreatedMs() int64 { return c.createdMs }
 
 // Loop returns the loop the connection lives on. It can change between requests, so use Post or Do to reach the connection there.
 func (c *Conn) Loop() *Loop { return c.home.Load() }
@@ -479,9 +475,6 @@ func (c *Conn) SetUnauthenticated(on bool) { c.unauth, c.unauthReply = on, "" }
 // gets reason instead of a protocol error, so that the client retries it.
 func (c *Conn) DeferLogin(reason resp.Error) { c.unauth, c.unauthReply = true, reason }
 
-// SetNoIdleTimeout exempts the connection from Settings.IdleTimeout.
-func (c *Conn) SetNoIdleTimeout(on bool) { c.noIdle = on }
-
 // SetClass moves the connection to another class of output limits.
 func (c *Conn) SetClass(class Class) { c.class.Store(uint32(class)) }
 
@@ -508,9 +501,6 @@ func (c *Conn) HoldUntil(off int64) {
 	}
 	c.loop.trackHolds(c)
 }
-
-// Held returns the number of holds that are not released yet.
-func (c *Conn) Held() int { return len(c.holds) }
 
 // Detached is a connection that left its loop.
 type Detached struct {

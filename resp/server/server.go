@@ -440,10 +440,6 @@ func (s *Server) Conn(id uint64) *Conn {
 	return s.mu.conns[id]
 }
 
-// NextID returns a connection number that was never given out, for clients that are not connections of this server (the
-// link to a primary). Any goroutine.
-func (s *Server) NextID() uint64 { return s.nextID.Add(1) }
-
 // Release lets replies go that were held until off or less. Offsets below the last one change nothing. Any goroutine.
 func (s *Server) Release(off int64) {
 	for {
@@ -461,10 +457,6 @@ func (s *Server) Release(off int64) {
 		}
 	}
 }
-
-// Adopt serves a connection that somebody else accepted, for example at another kind of listener. The server owns nc from then on.
-// Any goroutine.
-func (s *Server) Adopt(nc net.Conn) error { return s.admitStream(nc, 0, false) }
 
 func (s *Server) admitStream(nc net.Conn, fd int, endpoint bool) error {
 	s.mu.Lock()
@@ -517,8 +509,8 @@ func (s *Server) nextLoop() (l *Loop) {
 }
 
 func (s *Server) newConn(l *Loop, sock socket, addr, localAddr string, unix bool) *Conn {
-	now, mono := s.opts.Clock()
-	c := &Conn{srv: s, loop: l, sock: sock, id: s.nextID.Add(1), addr: addr, localAddr: localAddr, unix: unix, createdMs: now, createdAt: mono}
+	_, mono := s.opts.Clock()
+	c := &Conn{srv: s, loop: l, sock: sock, id: s.nextID.Add(1), addr: addr, localAddr: localAddr, unix: unix, createdAt: mono}
 	c.home.Store(l)
 	c.Out.Proto = resp.RESP2
 	c.lastMs.Store(mono / 1e6)

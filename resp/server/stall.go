@@ -1,7 +1,5 @@
 package server
 
-import "time"
-
 // A round can take long under load, so ticks alone do not distinguish a busy loop from a stalled one. A loop that has been
 // probed also records the time when it completes its next command or posted function. The probe keeps the clock and the store
 // off the request path.
@@ -33,18 +31,10 @@ func (s *Server) Progressed() int64 {
 	return s.oldest(func(l *Loop) int64 { return max(l.Ticked(), l.lastAnswer.Load()) })
 }
 
-// SinceProgress returns the time since Progressed, and false while that is 0. Any goroutine.
-func (s *Server) SinceProgress() (time.Duration, bool) { return s.since(s.Progressed()) }
-
 func (s *Server) oldest(timeOf func(*Loop) int64) int64 {
 	oldest := timeOf(s.loops[0])
 	for _, l := range s.loops[1:] {
 		oldest = min(oldest, timeOf(l))
 	}
 	return oldest
-}
-
-func (s *Server) since(mono int64) (time.Duration, bool) {
-	_, now := s.opts.Clock()
-	return time.Duration(max(now-mono, 0)), mono != 0
 }

@@ -89,14 +89,12 @@ func TestReader(t *testing.T) {
 	argv, err := r.Next()
 	require.NoError(t, err)
 	require.Equal(t, [][]byte{[]byte("SET"), []byte("k"), {}}, argv)
-	require.Equal(t, int64(1628217470), r.Timestamp())
 	require.Equal(t, int64(100+len("#TS:1628217470\r\n")+len(record("SET", "k", ""))), r.Offset())
 	argv, err = r.Next()
 	require.NoError(t, err)
 	require.Equal(t, big, string(argv[2]))
 	_, err = r.Next()
 	require.Equal(t, io.EOF, err)
-	require.Equal(t, int64(1628217472), r.Timestamp())
 
 	// Wherever a file ends within a record it says so, and where the record begins.
 	first := record("SET", "key", "value")

@@ -15,12 +15,6 @@ type Lock struct {
 	file *os.File // guarded by mu
 }
 
-// Acquire fails only if another server holds the lock. A full disk or a file system without locks must not prevent a start.
-// Servers with different file names may share a directory, as in Redis.
-func (l *Lock) Acquire(dir, dirName, fileName string) error {
-	return l.AcquireOrWarn(dir, dirName, fileName, func(error) {})
-}
-
 // AcquireOrWarn is Acquire, and passes the reason to warn if it succeeds without the lock.
 func (l *Lock) AcquireOrWarn(dir, dirName, fileName string, warn func(error)) error {
 	l.mu.Lock()

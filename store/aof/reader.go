@@ -54,7 +54,6 @@ type Reader struct {
 	in   *bufio.Reader
 	from int64 // offset of the next record
 	pos  int64 // what was taken from in
-	ts   int64
 	repl positionTracker
 	sum  verifier
 
@@ -71,9 +70,6 @@ func NewReader(src io.Reader, offset int64) *Reader {
 
 // Offset is the place behind the last record that Next returned.
 func (r *Reader) Offset() int64 { return r.from }
-
-// Timestamp is the last annotated time in Unix seconds, 0 before the first.
-func (r *Reader) Timestamp() int64 { return r.ts }
 
 // Next returns the next record, which is valid until the call after. At the end of the file the error is
 // io.EOF; else it is a *FormatError, a *ChecksumError or the source's. A checksum follows the records that it covers.
@@ -93,9 +89,6 @@ func (r *Reader) next() ([][]byte, error) {
 	}
 	line, err := r.line()
 	for err == nil && len(line) > 0 && line[0] == '#' {
-		if text, ok := bytes.CutPrefix(line, []byte("#TS:")); ok {
-			r.ts, _ = strconv.ParseInt(string(bytes.TrimSpace(text)), 10, 64) // it only informs
-		}
 		r.repl.annotation(line)
 		r.from = r.pos
 		line, err = r.line()

@@ -6,8 +6,9 @@ import (
 	"testing"
 	"unsafe"
 
-	"github.com/sextantdb/sextant/store/arena"
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/store/arena"
 )
 
 func TestClassesWasteLittle(t *testing.T) {
@@ -171,22 +172,6 @@ func TestDefragEmptiesSparseSlabs(t *testing.T) {
 	}
 	given := a.Release(1 << 40)
 	require.Greater(t, given, (before.Slab-after.Slab)/2)
-}
-
-func TestAdoptMovesSpansBetweenHeaps(t *testing.T) {
-	a := arena.NewArena()
-	defer a.Close()
-	h, g := a.NewHeap(), a.NewHeap()
-	small, large := h.Alloc(100), h.Alloc(100_000)
-	fill(h, held{large, 100_000, 7})
-	_, ok := g.Adopt(h, small, 100)
-	require.False(t, ok)
-	moved, ok := g.Adopt(h, large, 100_000)
-	require.True(t, ok)
-	intact(t, g, held{moved, 100_000, 7})
-	g.Free(moved, 100_000)
-	h.Free(small, 100)
-	require.Zero(t, h.Stats().Asked+g.Stats().Asked+g.Stats().Blocks)
 }
 
 func TestTheCheckingVariantFindsErrors(t *testing.T) {

@@ -108,9 +108,6 @@ func (h *Heap) Size(r Ref) int {
 	return int(classSize[slabOf(r).class])
 }
 
-// Bytes is the block's memory.
-func (h *Heap) Bytes(r Ref) []byte { return unsafe.Slice((*byte)(h.At(r)), h.Size(r)) }
-
 // Alloc returns a block of at least n bytes. Its content is arbitrary.
 func (h *Heap) Alloc(n int) Ref { return h.AllocRoom(n, n) }
 
@@ -204,18 +201,6 @@ func (h *Heap) Resize(r Ref, old, n int) bool {
 	}
 	h.stats.Asked += int64(n - old)
 	return true
-}
-
-// Adopt takes over a block of another heap of the same arena without copying it. false: the
-// block lies in a slab of that heap and must be copied.
-func (h *Heap) Adopt(from *Heap, r Ref, n int) (Ref, bool) {
-	if r&7 != kindSpan {
-		return 0, false
-	}
-	pages := int64(*spanPages(r)) * pageSize
-	from.stats.Add(Stats{Blocks: -1, Asked: -int64(n), Block: -(pages - spanHeader), Slab: -pages})
-	h.stats.Add(Stats{Blocks: 1, Asked: int64(n), Block: pages - spanHeader, Slab: pages})
-	return r, true
 }
 
 // Trim gives the slab kept without blocks back to the arena.

@@ -2,7 +2,6 @@ package arena
 
 import (
 	"os"
-	"unsafe"
 )
 
 // A page that is touched for the first time costs a fault: a quarter of a microsecond on a bare machine, up to 27 µs on
@@ -11,14 +10,6 @@ import (
 
 // prefaultFrom is from how many slabs of its class on a new slab is prefaulted: a class that has grown that far fills it.
 const prefaultFrom = 8
-
-// Prefault asks the system for the pages of b, memory of Go's heap or of an arena, which the caller is about to fill. It
-// changes nothing else. For less than a page it is not worth the call.
-func Prefault(b []byte) {
-	if len(b) >= pageSize {
-		prefault(uintptr(unsafe.Pointer(&b[0])), len(b))
-	}
-}
 
 func prefault(addr uintptr, n int) {
 	mask := uintptr(os.Getpagesize() - 1)

@@ -3,7 +3,6 @@ package persist
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"sync"
 	"sync/atomic"
@@ -440,24 +439,6 @@ func (a *AOF) Close() error {
 	s.end()
 	<-s.done
 	return err
-}
-
-// Stamp lists the files and their sizes, so it changes with every write.
-func (a *AOF) Stamp() string {
-	if a.Bad() != nil {
-		return ""
-	}
-	a.dirMu.Lock()
-	defer a.dirMu.Unlock()
-	s := ""
-	for _, f := range a.dir.Manifest().Files() {
-		size, err := a.o.FS.Size(a.dir.Path(f.Name))
-		if err != nil {
-			size = -1
-		}
-		s += fmt.Sprintf("%s %d\n", f.Name, size)
-	}
-	return s
 }
 
 // Waiting reports whether the first base is not complete yet.

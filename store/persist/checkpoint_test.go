@@ -12,7 +12,7 @@ import (
 
 func TestFailedCheckpointIsRetriedWithoutStoppingWrites(t *testing.T) {
 	b := newBench(t)
-	b.settings.SavePoints = DefaultSavePoints()
+	b.settings.SavePoints = []SavePoint{{3600, 1}, {300, 100}, {60, 10000}}
 	cron := func() int64 { b.saver.Cron(); b.saver.Wait(); return b.saver.Info().Saves }
 	b.fs.Fail("create", syscall.EIO)
 	b.saver.RequestCheckpoint()
@@ -47,7 +47,7 @@ func TestAdoptedSnapshotCompletesEarlierCheckpoints(t *testing.T) {
 
 func TestSyncsPreemptACheckpointOncePerRequest(t *testing.T) {
 	b := newBench(t)
-	b.settings.SavePoints = DefaultSavePoints()
+	b.settings.SavePoints = []SavePoint{{3600, 1}, {300, 100}, {60, 10000}}
 	b.settings.Pace.Micros = time.Hour.Microseconds
 	var txn store.Txn
 	txn.BeginAll(b.store, 0)

@@ -188,13 +188,6 @@ func (p *Saver) Save(ctx context.Context) error {
 	}
 }
 
-// Background is BGSAVE: it returns once the cut is made, the file is written by goroutines of
-// the Saver. With schedule, a save that a rewrite of the append-only file is in the way of is
-// done after it, and scheduled is true. REQUIRES: the caller has no Txn open.
-func (p *Saver) Background(schedule bool) (scheduled bool, err error) {
-	return p.background(context.Background(), schedule)
-}
-
 // accept returns the context for a background save that another goroutine will start. Abandon cancels it.
 func (p *Saver) accept() context.Context {
 	ctx, cancel := context.WithCancelCause(context.Background())

@@ -1,11 +1,5 @@
 package persist
 
-import (
-	"errors"
-	"strconv"
-	"strings"
-)
-
 // SavePoint asks for a background save once this many changes are older than this many seconds.
 type SavePoint struct {
 	Seconds int64
@@ -46,43 +40,3 @@ func mayTry(s SaveState, nowUnix int64) bool {
 // mustRetry reports whether a save is needed although no save point is due. After a failure the node refuses writes, so no
 // further changes would bring one about.
 func mustRetry(points []SavePoint, s SaveState) bool { return s.LastFailed && len(points) > 0 }
-
-// DefaultSavePoints are those of a configuration without a save directive.
-func DefaultSavePoints() []SavePoint {
-	return []SavePoint{{3600, 1}, {300, 100}, {60, 10000}}
-}
-
-var errSavePoints = errors.New("Invalid save parameters")
-
-// ParseSavePoints reads the value of the save directive: pairs of seconds and changes. An empty
-// value means no save points.
-func ParseSavePoints(value string) ([]SavePoint, error) {
-	words := strings.Fields(value)
-	if len(words)%2 != 0 {
-		return nil, errSavePoints
-	}
-	points := make([]SavePoint, 0, len(words)/2)
-	for i := 0; i < len(words); i += 2 {
-		seconds, err1 := strconv.ParseInt(words[i], 10, 64)
-		changes, err2 := strconv.ParseInt(words[i+1], 10, 64)
-		if err1 != nil || err2 != nil || seconds < 1 || changes < 0 {
-			return nil, errSavePoints
-		}
-		points = append(points, SavePoint{Seconds: seconds, Changes: changes})
-	}
-	return points, nil
-}
-
-// FormatSavePoints is the inverse of ParseSavePoints, as CONFIG GET save prints it.
-func FormatSavePoints(points []SavePoint) string {
-	var b strings.Builder
-	for i, p := range points {
-		if i > 0 {
-			b.WriteByte(' ')
-		}
-		b.WriteString(strconv.FormatInt(p.Seconds, 10))
-		b.WriteByte(' ')
-		b.WriteString(strconv.FormatInt(p.Changes, 10))
-	}
-	return b.String()
-}

@@ -33,20 +33,3 @@ func TestDue(t *testing.T) {
 		require.Equal(t, c.want, got, name)
 	}
 }
-
-func TestSavePointsAsText(t *testing.T) {
-	p, err := ParseSavePoints("3600 1 300 100 60 10000")
-	require.NoError(t, err)
-	require.Equal(t, DefaultSavePoints(), p)
-	require.Equal(t, "3600 1 300 100 60 10000", FormatSavePoints(p))
-
-	p, err = ParseSavePoints("")
-	require.NoError(t, err)
-	require.Empty(t, p)
-	require.Equal(t, "", FormatSavePoints(p))
-
-	for _, bad := range []string{"1", "1 2 3", "a 1", "1 b", "0 1", "-1 1", "1 -1"} {
-		_, err := ParseSavePoints(bad)
-		require.EqualError(t, err, "Invalid save parameters", bad)
-	}
-}

@@ -1,9 +1,7 @@
 package rdb
 
 import (
-	"encoding/binary"
 	"fmt"
-	"math"
 )
 
 // moduleReader reads the tagged items of a module value. After an error its methods return zero values, so a codec can read
@@ -34,17 +32,6 @@ func (r *moduleReader) uint() (n uint64) {
 	return n
 }
 
-func (r *moduleReader) float() float32 {
-	if r.expect(moduleFloat) {
-		var b []byte
-		b, r.err = r.d.take(4)
-		if r.err == nil {
-			return math.Float32frombits(binary.LittleEndian.Uint32(b))
-		}
-	}
-	return 0
-}
-
 func (r *moduleReader) double() (f float64) {
 	if r.expect(moduleDouble) {
 		f, r.err = r.d.Double()
@@ -67,11 +54,6 @@ func unsupportedModuleVersion(at int64, name string, version int) error {
 func (e *Encoder) moduleUint(n uint64) {
 	e.Len(moduleUnsigned)
 	e.Len(n)
-}
-
-func (e *Encoder) moduleFloat(f float32) {
-	e.Len(moduleFloat)
-	e.buf = binary.LittleEndian.AppendUint32(e.buf, math.Float32bits(f))
 }
 
 func (e *Encoder) moduleDouble(f float64) {

@@ -53,7 +53,6 @@ func TestEmptyAuxiliaryRecordsAreNotReported(t *testing.T) {
 func TestModuleItemsRoundTrip(t *testing.T) {
 	var e Encoder
 	e.moduleUint(1 << 40)
-	e.moduleFloat(1.5)
 	e.moduleDouble(-0.1)
 	e.moduleString([]byte("17"))
 	e.beginModuleString(2)
@@ -61,7 +60,7 @@ func TestModuleItemsRoundTrip(t *testing.T) {
 	e.moduleDouble(1)
 
 	r := moduleReader{d: newPayloadDecoder(e.buf)}
-	require.Equal(t, "1099511627776 1.5 -0.1 17 ab", fmt.Sprintf("%v %v %v %s %s", r.uint(), r.float(), r.double(), string(r.string()), r.string()))
+	require.Equal(t, "1099511627776 -0.1 17 ab", fmt.Sprintf("%v %v %s %s", r.uint(), r.double(), string(r.string()), r.string()))
 	require.NoError(t, r.err)
 	require.Zero(t, r.uint())
 	require.Empty(t, r.string())

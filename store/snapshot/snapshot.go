@@ -174,9 +174,6 @@ func (sp *Snapshot) Expires(db int) int64 { return sp.sn.Expires(db) }
 // MayHaveTimedFields reports whether there may be a hash in it with a field that expires.
 func (sp *Snapshot) MayHaveTimedFields() bool { return sp.sn.MayHaveTimedFields() }
 
-// Databases is the number of databases.
-func (sp *Snapshot) Databases() int { return sp.databases }
-
 // Progress is how far a snapshot is.
 type Progress struct {
 	KeysDone, KeysTotal int64 // passed to the readers, and at the cut

@@ -13,8 +13,6 @@ package stat
 import (
 	"math"
 	"slices"
-	"sort"
-	"strconv"
 	"strings"
 	"sync/atomic"
 )
@@ -141,13 +139,6 @@ func (r *Registry) Section(name, title string, set Set) *Section {
 	return s
 }
 
-// Counter registers and returns a new counter.
-func (s *Section) Counter(name, help string) *Counter {
-	c := new(Counter)
-	s.Counted(name, help, c)
-	return c
-}
-
 // Counted registers a counter that lives elsewhere, or the sum of several. CONFIG RESETSTAT resets it.
 func (s *Section) Counted(name, help string, parts ...*Counter) {
 	s.Int(name, help, Count, func() (n int64) {
@@ -159,13 +150,6 @@ func (s *Section) Counted(name, help string, parts ...*Counter) {
 	for _, c := range parts {
 		s.resets = append(s.resets, c.Reset)
 	}
-}
-
-// Level registers and returns a new level.
-func (s *Section) Level(name, help string) *Level {
-	g := new(Level)
-	s.Int(name, help, Gauge, g.Load)
-	return g
 }
 
 // Int registers a number that is computed when asked for. read must be safe to call from
@@ -352,41 +336,3 @@ func (r *Registry) Value(name string) (string, bool) {
 	}
 	return "", false
 }
-
-// Metrics renders every number in the Prometheus text format, each name prefixed with
-// "sextant_", in ascending order of name.
-func (r *Registry) Metrics() []byte {
-	type metric struct{ name, help, kind, lines string }
-	var ms []metric
-	seen := map[string]bool{}
-	looked := new([]taken)
-	for _, s := range r.sections {
-		for _, f := range s.fields {
-			if f.kind == Text || seen[f.name] {
-				continue
-			}
-			seen[f.name] = true
-			m := metric{name: "sextant_" + f.name, help: f.help, kind: "gauge"}
-			if f.kind == Count {
-				m.kind = "counter"
-			}
-			if f.each == nil {
-				m.lines = m.name + " " + f.read(looked) + "\n"
-			} else {
-				f.each(func(label string, value float64) {
-					m.lines += m.name + "{" + f.label + "=\"" + escaper.Replace(validLabel(label)) + "\"} " + strconv.FormatFloat(value, 'g', -1, 64) + "\n"
-				})
-			}
-			ms = append(ms, m)
-		}
-	}
-	sort.Slice(ms, func(i, j int) bool { return ms[i].name < ms[j].name })
-	var b strings.Builder
-	for _, m := range ms {
-		b.WriteString("# HELP " + m.name + " " + m.help + "\n# TYPE " + m.name + " " + m.kind + "\n" + m.lines)
-	}
-	return []byte(b.String())
-}
-
-// escaper makes a label's value of any text.
-var escaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)

@@ -31,11 +31,9 @@ func TestInfoSelectsSectionsAndKeepsOrder(t *testing.T) {
 	assert.Equal(t, 2, strings.Count(string(r.Info("debug", "server")), "#"))
 }
 
-func TestResetAndMetrics(t *testing.T) {
+func TestReset(t *testing.T) {
 	r, hits := sample()
 	hits.Add(5)
-	assert.Contains(t, string(r.Metrics()), "# TYPE sextant_hits counter\nsextant_hits 5\n")
-	assert.NotContains(t, string(r.Metrics()), "version")
 	r.Reset()
 	v, ok := r.Value("hits")
 	assert.True(t, ok)
@@ -76,6 +74,4 @@ func TestASampleIsTakenOnceARendering(t *testing.T) {
 	p.Text("z", "", func(n int64) string { return strings.Repeat("z", int(n)) })
 	assert.Equal(t, "# A\r\nx:1\r\ny:0.5\r\nz:z\r\n", string(r.Info()))
 	assert.Equal(t, "# A\r\nx:2\r\ny:1.0\r\nz:zz\r\n", string(r.Info()))
-	assert.Contains(t, string(r.Metrics()), "sextant_x 3\n")
-	assert.Contains(t, string(r.Metrics()), "sextant_y 2.0\n")
 }

@@ -299,12 +299,6 @@ func (it *ListIter) Strings(dst [][]byte) (n int) {
 // Element is the element the walk is at, valid until Next.
 func (it *ListIter) Element() []byte { return it.here().Bytes(it.tmp[:]) }
 
-// Int is the element as the number it is kept as, if it is.
-func (it *ListIter) Int() (int64, bool) {
-	v := it.here()
-	return v.Int, v.IsInt()
-}
-
 func (it *ListIter) here() listpack.Value {
 	if it.isBig {
 		return it.large.Here()

@@ -7,14 +7,13 @@ type StreamLog struct{ *stream.Stream }
 
 // What the operations on streams take and give.
 type (
-	StreamID       = stream.ID
-	StreamIter     = stream.Iter
-	StreamTrim     = stream.Trim
-	StreamGroup    = stream.Group
-	StreamConsumer = stream.Consumer
-	StreamOwner    = stream.Owner
-	StreamPending  = stream.Pending
-	StreamNode     = stream.NodeCheck
+	StreamID      = stream.ID
+	StreamIter    = stream.Iter
+	StreamTrim    = stream.Trim
+	StreamGroup   = stream.Group
+	StreamOwner   = stream.Owner
+	StreamPending = stream.Pending
+	StreamNode    = stream.NodeCheck
 
 	StreamDedup       = stream.Dedup
 	StreamDedupWindow = stream.DedupWindow

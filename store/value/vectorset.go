@@ -4,12 +4,11 @@ import "github.com/sextantdb/sextant/store/internal/hnsw"
 
 // The types through which commands read and edit vector sets.
 type (
-	VectorConfig       = hnsw.Config
-	VectorCursor       = hnsw.Cursor
-	VectorID           = hnsw.ID
-	VectorMatch        = hnsw.Match
-	VectorQuantization = hnsw.Quantization
-	VectorQuery        = hnsw.Query
+	VectorConfig = hnsw.Config
+	VectorCursor = hnsw.Cursor
+	VectorID     = hnsw.ID
+	VectorMatch  = hnsw.Match
+	VectorQuery  = hnsw.Query
 )
 
 // The values of VectorQuantization, and the limits of a vector set.

@@ -271,31 +271,6 @@ func (z *SortedSet) Grow() {
 	*z = SortedSet{large: large}
 }
 
-// Compact makes a large set a listpack if the limits allow it (results that are stored). dst
-// is memory for the payload.
-func (z *SortedSet) Compact(dst []byte, l *Limits) {
-	if z.large == nil || z.Len() > l.ZSetEntries {
-		return
-	}
-	total := 0
-	it := z.From(0, false)
-	for it.Next() {
-		if len(it.Member()) > l.ZSetValue {
-			return
-		}
-		total += len(it.Member())
-	}
-	if total >= packMax {
-		return
-	}
-	small := SortedSet{pack: listpack.New(dst)}
-	it = z.From(0, false)
-	for it.Next() {
-		small.appendPair(it.Member(), it.Score())
-	}
-	*z = small
-}
-
 // appendPair is insert for a member that comes last.
 func (z *SortedSet) appendPair(member []byte, score float64) {
 	z.pack = z.pack.Append(member)

@@ -76,8 +76,6 @@ func TestFormsOfSortedSetsAgree(t *testing.T) {
 	grown := value.ZSetOf(append([]byte(nil), small.Payload()...), nil)
 	grown.Grow()
 	require.Equal(t, members(&small, 0, false), members(&grown, 0, false))
-	grown.Compact(nil, &wide)
-	require.Equal(t, small.Payload(), grown.Payload())
 }
 
 func TestSortedSetGrowsByLimits(t *testing.T) {
@@ -100,11 +98,7 @@ func TestSortedSetGrowsByLimits(t *testing.T) {
 	assert.Equal(t, "listpack", encoding(z), "the score of a member that is there")
 	z.Put([]byte("x"), 1, &l)
 	assert.Equal(t, "skiplist", encoding(z))
-	z.Compact(nil, &l)
-	assert.Equal(t, "skiplist", encoding(z))
-	z.Remove([]byte("x"))
-	z.Compact(nil, &l)
-	assert.Equal(t, "listpack", encoding(z))
+	z = value.NewZSet(nil, 1, 1, &l)
 	z.Put([]byte("too long"), 1, &l)
 	assert.Equal(t, "skiplist", encoding(z))
 }

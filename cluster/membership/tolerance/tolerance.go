@@ -99,12 +99,6 @@ func Assess(c Cluster) Report {
 	return r
 }
 
-// Survives predicts the effect of losing the given nodes at once.
-func Survives(c Cluster, ids ...string) (ok bool, reason string) {
-	reason = newModel(c).afterCrash(ids)
-	return reason == "", reason
-}
-
 // model is a Cluster indexed by shard. Its predictions are reasons for an outage; "" means none.
 type model struct {
 	Cluster

@@ -240,9 +240,6 @@ func parsePoint(v []byte) (value.GeoPoint, bool) {
 	return p, okLon && okLat && p.Valid()
 }
 
-// Slot returns the argument of Extract.
-func (doc *Document) Slot() slot.Slot { return doc.slot }
-
 // Len is the size of the key and the indexed values.
 func (doc *Document) Len() int { return len(doc.key) + len(doc.data) }
 

@@ -15,7 +15,6 @@ type (
 	Tick     = cut.Tick
 	Position = cut.Position
 	Effect   = cut.Effect
-	Kind     = cut.Kind
 	GapError = cut.GapError
 )
 

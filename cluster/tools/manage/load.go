@@ -57,11 +57,6 @@ func RebalanceLoad(nodes []Node, o RebalanceOptions, loads *SlotLoads) ([]Move, 
 	return shed(shares, loads, total/100), nil
 }
 
-// Drain gives all slots of one primary to the other primaries that have slots, evening out their counts. No other slot moves.
-func Drain(nodes []Node, id string) []Move {
-	return movesOf(slotplan.Plan(slotplan.Without(nodes, id), slotplan.Weightless))
-}
-
 func byExcess(a, b *share) int { return cmp.Compare(a.excess, b.excess) }
 
 // shed places the slots above heavy first, largest first. The others follow in slot order, which keeps ranges together.

@@ -54,17 +54,6 @@ func TestRebalanceLoadLeavesDominantSlot(t *testing.T) {
 	require.EqualValues(t, 8, moves[0].Slot)
 }
 
-func TestDrainEvensOutTheRest(t *testing.T) {
-	nodes := fourPrimaries()
-	moves := Drain(nodes, "d")
-	require.Len(t, Group(moves, slot.Count), 3)
-	carryOut(t, nodes, moves)
-	for _, n := range nodes[:3] {
-		require.InDelta(t, slot.Count/3, n.Slots.Len(), 1)
-	}
-	require.Empty(t, Drain(nodes[:1], "a"))
-}
-
 func TestWitnessReceivesNoSlots(t *testing.T) {
 	nodes, err := ParseNodes("a a:1@2 master - 0 0 1 connected 0-16383\nb b:1@2 master - 0 0 1 connected\nw w:1@2 master - 0 0 1 connected\n")
 	require.NoError(t, err)

@@ -209,7 +209,8 @@ func TestWholeDataSet(t *testing.T) {
 
 func TestInfo(t *testing.T) {
 	b := newBench(t, nil)
-	hits := b.deps.Stats.Section("stats", "Stats", stat.Default).Counter("hits", "")
+	hits := new(stat.Counter)
+	b.deps.Stats.Section("stats", "Stats", stat.Default).Counted("hits", "", hits)
 	hits.Add(3)
 	b.deps.Stats.Section("more", "More", stat.All).Text("x", "", func() string { return "y" })
 	c := b.Client(0)

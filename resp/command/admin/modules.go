@@ -10,9 +10,6 @@ import (
 	"github.com/sextantdb/sextant/resp/command/internal/vectorset"
 )
 
-// BuiltinModules returns the commands of the data types that Redis 8 added, most of which MODULE LIST names.
-func BuiltinModules() []command.Command { return ConfiguredModules(nil, nil) }
-
 // FilterDefaults are the parameters of Bloom and cuckoo filters that a command does not give.
 type FilterDefaults = sketch.Defaults
 

@@ -71,6 +71,3 @@ func toInt(f float64) int {
 	}
 	return math.MinInt64
 }
-
-// TypeError raises "bad argument #n to 'name' (want expected, got …)".
-func (c *Call) TypeError(n int, want string) { c.typeError(n, want) }

@@ -220,9 +220,6 @@ func (vm *VM) Load(p *Proto) *Func {
 	return &Func{kind: KindFunction, id: vm.ids, proto: p, env: vm.Globals}
 }
 
-// Env is the function's global table.
-func (f *Func) Env() *Table { return f.env }
-
 // SetEnv changes it.
 func (f *Func) SetEnv(t *Table) { f.env = t }
 

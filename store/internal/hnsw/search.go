@@ -39,17 +39,6 @@ type Query struct {
 	FilterBytes int
 }
 
-// Search returns the matches of q, nearest first. REQUIRES: the set is not empty.
-func (s *Set) Search(q Query) ([]Match, error) {
-	c := s.Start(q)
-	defer c.Close()
-	for done := false; !done; {
-		done = c.Step()
-	}
-	matches, err := c.Matches()
-	return slices.Clone(matches), err
-}
-
 // search holds the scratch memory of one operation.
 type search struct {
 	*Set

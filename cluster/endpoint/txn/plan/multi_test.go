@@ -12,7 +12,7 @@ import (
 )
 
 func TestJSONMSetIsSplitOnlyIfItsDryRunIsValid(t *testing.T) {
-	table, err := command.New(nil, script.Commands(script.Deps{}), admin.BuiltinModules())
+	table, err := command.New(nil, script.Commands(script.Deps{}), admin.ConfiguredModules(nil, nil))
 	require.NoError(t, err)
 	p := New(table, 1, func() int64 { return 1 << 20 })
 	defer p.Close()

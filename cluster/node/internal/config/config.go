@@ -24,8 +24,8 @@ const CompatVersion = "7.2.4"
 // ReportedVersion is the default of reported-redis-version.
 const ReportedVersion = "7.4.0"
 
-// Config holds a node's current settings. Its methods are safe for concurrent use, except OnChange, which
-// must be called before the node starts. Changes are serialized, and hooks run on the caller's goroutine.
+// Config holds a node's current settings. Its methods are safe for concurrent use. Watchers
+// must be registered before the node starts. Changes are serialized, and hooks run on the caller's goroutine.
 type Config struct {
 	table  []*directive          // immutable
 	byName map[string]*directive // names and aliases, lower case; immutable

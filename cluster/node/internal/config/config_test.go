@@ -302,18 +302,18 @@ func TestConfigSet(t *testing.T) {
 func TestHooksRunOncePerChangeAndAreTakenBack(t *testing.T) {
 	c := load(t)
 	var calls []string
-	c.OnChange(func(old, now *Values) error {
+	WatchTransition(c, func(v *Values) []any { return []any{v.MaxMemory, v.MaxMemoryPolicy} }, func(old, now *Values) error {
 		calls = append(calls, fmt.Sprintf("memory %d→%d %s", old.MaxMemory, now.MaxMemory, now.MaxMemoryPolicy))
 		require.Same(t, now, c.Now(), "the new values are in force")
 		return nil
-	}, "maxmemory", "maxmemory-policy")
-	c.OnChange(func(old, now *Values) error {
+	})
+	WatchTransition(c, func(v *Values) int64 { return int64(v.Port) }, func(old, now *Values) error {
 		calls = append(calls, fmt.Sprintf("port %d→%d", old.Port, now.Port))
 		if now.Port == 1 {
 			return errors.New("Unable to listen on this port. Check server logs.")
 		}
 		return nil
-	}, "port")
+	})
 
 	require.NoError(t, set(c, "maxmemory", "5", "maxmemory-policy", "allkeys-lru"))
 	require.NoError(t, set(c, "maxmemory", "5", "timeout", "3"))
@@ -329,7 +329,6 @@ func TestHooksRunOncePerChangeAndAreTakenBack(t *testing.T) {
 	require.Equal(t, []string{"memory 5→6", "port 6379→1", "memory 6→5", "port 1→6379"}, calls)
 	require.EqualValues(t, 5, c.Now().MaxMemory)
 	require.EqualValues(t, 6379, c.Now().Port)
-	require.Panics(t, func() { c.OnChange(nil, "misspelt") })
 }
 
 func TestRewriteKeepsTheFileAndAppendsWhatChanged(t *testing.T) {

@@ -27,27 +27,6 @@ func WatchTransition[T any](c *Config, read func(*Values) T, run func(old, now *
 	c.hooks = append(c.hooks, &hook{differs: differs, run: run})
 }
 
-// OnChange registers a hook that runs after CONFIG SET has changed any of the named directives. The new
-// values are already published. If the hook fails, the whole CONFIG SET is rolled back: the hooks that ran
-// are called again with their arguments swapped, and the client receives the error.
-//
-// It serves programs that embed a node. The node itself uses Watch, which has no list of names to maintain.
-func (c *Config) OnChange(run func(old, now *Values) error, names ...string) {
-	directives := make([]*directive, len(names))
-	for i, name := range names {
-		directives[i] = c.byName[name]
-		if directives[i] == nil {
-			panic("config: no directive " + name)
-		}
-	}
-	WatchTransition(c, func(v *Values) (texts []string) {
-		for _, d := range directives {
-			texts = append(texts, d.get(v))
-		}
-		return texts
-	}, run)
-}
-
 // hook is a registered watcher.
 type hook struct {
 	differs func(a, b *Values) bool // whether the component would see a difference

@@ -50,7 +50,7 @@ type Log struct {
 	core   *sink // writes to out
 	out    *logFile
 	layout layout
-	queues *[]*queue // immutable once the log is shared; a pointer keeps Log comparable
+	queues []*queue // immutable once the log is shared
 }
 
 // logFile is the log destination. A named file is reopened for every write so that logrotate can move it.
@@ -97,7 +97,7 @@ func (f *logFile) Sync() error { return nil }
 
 // New returns a log on std, or into file when that is not empty.
 func New(std io.Writer, file, level string, json bool) *Log {
-	l := &Log{queues: new([]*queue), level: zap.NewAtomicLevelAt(logLevel(level))}
+	l := &Log{level: zap.NewAtomicLevelAt(logLevel(level))}
 	out := &logFile{name: file, std: std}
 	l.out = out
 	l.core = &sink{LevelEnabler: l.level, encode: l.layout.encode, write: func(next line) error {

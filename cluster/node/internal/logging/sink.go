@@ -54,21 +54,21 @@ func (l *Log) enqueue(s *sink) *sink {
 		message := expand("Dropped {lines} log lines because the log destination was blocked or failing", fields)
 		return line{levelWarning, s.encode(zapcore.Entry{Level: levelWarning, Time: time.Now(), Message: message}, fields)}
 	}}
-	*l.queues = append(*l.queues, s.queue)
+	l.queues = append(l.queues, s.queue)
 	return s
 }
 
 // Flush waits up to two seconds for queued lines to be written. Call it before the process exits.
 func (l *Log) Flush() {
 	deadline := time.Now().Add(flushTimeout)
-	for _, q := range *l.queues {
+	for _, q := range l.queues {
 		q.flush(deadline)
 	}
 }
 
 // Dropped returns the number of lines that could not be written, summed over the destinations.
 func (l *Log) Dropped() (lines int64) {
-	for _, q := range *l.queues {
+	for _, q := range l.queues {
 		lines += q.dropped.Load()
 	}
 	return lines

@@ -471,15 +471,6 @@ func (p Pack) Truncate(at, keep int) Pack {
 	return p
 }
 
-// Join appends the elements of q.
-func (p Pack) Join(q Pack) Pack {
-	n := p.Len() + q.Len()
-	p = append(p[:len(p)-1], q[headerBytes:]...)
-	binary.LittleEndian.PutUint32(p, uint32(len(p)))
-	binary.LittleEndian.PutUint16(p[4:], uint16(min(n, countMax)))
-	return p
-}
-
 // EntryBytes is how much Append(s) adds to the size.
 func EntryBytes(s []byte) int {
 	if n, ok := parseInt(s); ok {

@@ -136,7 +136,9 @@ func edit(t *testing.T, p *listpack.Pack, model *[]string, kind, where int, s st
 		*p = p.Truncate(p.Seek(i), i)
 		m = m[:i]
 	default:
-		*p = p.Join(pack(s, "1", s))
+		for _, text := range []string{s, "1", s} {
+			*p = p.Append([]byte(text))
+		}
 		m = append(m, s, "1", s)
 	}
 	*model = m

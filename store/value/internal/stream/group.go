@@ -211,9 +211,6 @@ func (g *Group) Own(id ID, o Owner) bool {
 	return true
 }
 
-// AllOwned reports whether each pending entry has its consumer.
-func (g *Group) AllOwned() bool { return g.Released() == 0 }
-
 // From is the first pending entry with an id not below that; false if there is none. With an
 // owner, the first of that consumer.
 func (g *Group) From(id ID, o Owner) (Pending, bool) {
