@@ -8,6 +8,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -23,7 +24,7 @@ import (
 // Any goroutine may call any method.
 type Ledger struct {
 	self    func() string
-	journal func(*command.Effects)
+	journal func(*journal.Effects)
 	transit atomic.Pointer[topology.Transit] // nil: empty
 
 	mu     sync.Mutex // taken after stripes and before the stream's lock
@@ -39,7 +40,7 @@ type dbKey struct {
 }
 
 // NewLedger returns an empty Ledger. self returns this node's id; journal appends to the replication stream.
-func NewLedger(self func() string, journal func(*command.Effects)) *Ledger {
+func NewLedger(self func() string, journal func(*journal.Effects)) *Ledger {
 	return &Ledger{self: self, journal: journal, keys: map[slot.Slot]map[dbKey]struct{}{}}
 }
 
@@ -187,7 +188,7 @@ func (l *Ledger) WriteMarks(v *topology.View) bool {
 		return false
 	}
 	l.marks = topology.Marks{Primary: v.Self, Shard: v.Shard, MapVersion: v.SlotVer, Open: v.OpenSlots}
-	l.writeLocked(&record{Writer: v.Self.String(), Marks: encodeMarks(&l.marks)}, command.ToAOF)
+	l.writeLocked(&record{Writer: v.Self.String(), Marks: encodeMarks(&l.marks)}, journal.ToAOF)
 	return true
 }
 
@@ -247,9 +248,9 @@ func (l *Ledger) DiscardCopy(c *command.Ctx, key []byte) bool {
 	return true
 }
 
-func (l *Ledger) writeLocked(r *record, withhold command.Targets) {
+func (l *Ledger) writeLocked(r *record, withhold journal.Targets) {
 	l.applyLocked(r)
-	e := command.Effects{Withhold: withhold}
+	e := journal.Effects{Withhold: withhold}
 	e.Append(0, rdb.MigrationCommand(r.encode())...)
 	l.journal(&e)
 }

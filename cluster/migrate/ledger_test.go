@@ -9,7 +9,7 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -19,7 +19,7 @@ func TestLedgerReplicates(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	view := topology.View{Self: bus.NodeID{1}}
 	replica, open := NewLedger(nil, nil), []topology.Open(nil)
-	primary := NewLedger(view.Self.String, func(e *command.Effects) {
+	primary := NewLedger(view.Self.String, func(e *journal.Effects) {
 		argv, _ := resp.Whole(e.Buf, nil, resp.Limits{MaxBulk: 1 << 20})
 		marks, err := replica.Apply(rdb.MigrationRecord(argv))
 		require.NoError(t, err)

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/sextantdb/sextant/cluster/topology"
-	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -52,7 +52,7 @@ func (l *Ledger) Transit() *topology.Transit {
 }
 
 // WriteTransit replaces the slots in atomic migration and adds the record to e. REQUIRES: all stripes are held.
-func (l *Ledger) WriteTransit(e *command.Effects, t *topology.Transit) {
+func (l *Ledger) WriteTransit(e *journal.Effects, t *topology.Transit) {
 	l.transit.Store(t)
 	r := record{Writer: l.self(), Transit: encodeTransit(t)}
 	e.Append(0, rdb.MigrationCommand(r.encode())...)

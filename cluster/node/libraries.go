@@ -15,6 +15,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command/script"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/lua"
+	"github.com/sextantdb/sextant/store/journal"
 )
 
 // libraryLoadLimit is how long the code of a library may run when it is loaded, as in Redis.
@@ -86,7 +87,7 @@ type debugHost struct {
 	quit <-chan struct{}
 }
 
-func (h debugHost) SetRepl(flags int) { h.SetTargets(command.Targets(flags)) }
+func (h debugHost) SetRepl(flags int) { h.SetTargets(journal.Targets(flags)) }
 
 func (debugHost) LoopIndex() int { return 0 }
 

@@ -34,7 +34,6 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/channel"
-	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/lua"
 	"github.com/sextantdb/sextant/resp/observe"
@@ -43,6 +42,7 @@ import (
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/aof"
 	"github.com/sextantdb/sextant/store/disk"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/persist"
 	"github.com/sextantdb/sextant/store/snapshot"
 	values "github.com/sextantdb/sextant/store/value"
@@ -466,7 +466,7 @@ func (n *node) load() (shard.Loaded, error) {
 		}
 	}
 	var libs collector
-	var dead command.Effects
+	var dead journal.Effects
 	got, err := n.loader.File(n.loadCtx, v.Path(v.DBFilename), persist.LoadOptions{
 		KeepExpired: replica, SkipChecksum: !v.RDBChecksum || n.noChecksum.Load(), Policy: clockPolicy(v), AtStart: true,
 		Pace: n.loadPace(), Library: libs.add, Migration: n.migration.load, Limits: limitsOf(v),

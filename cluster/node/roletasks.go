@@ -4,7 +4,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/cluster/shard"
-	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/journal"
 )
 
 // This file performs the shard controller's tasks, such as the promotion of a replica. clustermode.Mode.Perform has the others.
@@ -54,7 +54,7 @@ func (n *node) perform(t shard.Task) bool {
 		n.migration.clear()
 		n.repl.ChangeID()
 		if record != nil { // after ChangeID, because former replicas must keep their transactions
-			var e command.Effects
+			var e journal.Effects
 			e.Append(0, record...)
 			n.repl.Stream.Append(&e)
 			n.aof.Commit()

@@ -12,9 +12,9 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/memlimit"
 	"github.com/sextantdb/sextant/cluster/shard"
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/persist"
 	"github.com/sextantdb/sextant/store/snapshot"
 )
@@ -186,7 +186,7 @@ func (n *node) emptyFiles() {
 		n.files.KeepDamaged()
 		n.resumePersistence()
 	}
-	var e command.Effects
+	var e journal.Effects
 	e.Append(0, []byte("FLUSHALL"))
 	n.repl.Stream.Append(&e)
 	n.aof.Commit()

@@ -174,7 +174,7 @@ func (r *Replica) leaveLocked() {
 // shard, or outside a cluster the primary of former. former is zero after a restart. REQUIRES: e.mu.
 func (e *primarySide) expectReplicasLocked(former upstream) {
 	tail := e.opts.Load().Tail
-	if h, _ := e.Stream.History(); h.ID2 == NoID || !tail.awaitsAbsent() {
+	if h, _ := e.Stream.History(); h.ID2 == journal.NoID || !tail.awaitsAbsent() {
 		return
 	}
 	expect := func(a absentReplica) {

@@ -9,6 +9,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -42,7 +43,7 @@ func applySets(t testing.TB, to Applier) func() {
 	e, err := New(Deps{Listen: func(Event) {}, Rand: zero{}, Now: wallMs, Storage: new(testStorage)}, DefaultOptions())
 	require.NoError(t, err)
 	e.Attach(testDispatcher{}, to)
-	e.Stream.Reset(History{ID: NoID, ID2: NoID, Second: -1}, 0, true)
+	e.Stream.Reset(journal.History{ID: journal.NoID, ID2: journal.NoID, Second: -1}, 0, true)
 	l := newLink(e.asReplica, "", 0)
 	var buf []byte
 	for i := range setsInMemory {

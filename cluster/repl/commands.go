@@ -221,7 +221,7 @@ func (e *primarySide) sync(c *command.Ctx) {
 		return
 	}
 	e.emit(EvReplicaAsks, "Replica %s asks for synchronization", name)
-	var cursor *Cursor
+	var cursor *journal.Cursor
 	now := "" // the id under which cursor's history goes on
 	if partial {
 		if cursor, now = e.tryPartial(name, id, asked); cursor == nil {
@@ -283,7 +283,7 @@ func (e *primarySide) tellWait() {
 
 // tryPartial returns a cursor at what a replica asks for, if its history is ours and the bytes are still here, and the
 // history's id of now.
-func (e *primarySide) tryPartial(name, id string, asked int64) (cursor *Cursor, now string) {
+func (e *primarySide) tryPartial(name, id string, asked int64) (cursor *journal.Cursor, now string) {
 	if id != "" && id[0] == '?' {
 		e.emit(EvPartialRefused, "Full resync requested by replica %s", name)
 		return nil, ""

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/snapshot"
@@ -182,7 +183,7 @@ func TestSaveFromIsACut(t *testing.T) {
 		err := n.storage.Save(context.Background(), write, SaveRequest{
 			Quiesce: n.e.Quiesce,
 			Cut: func() rdb.Replication {
-				return rdb.Replication{ID: NoID, Offset: 7, StreamDB: 3}
+				return rdb.Replication{ID: journal.NoID, Offset: 7, StreamDB: 3}
 			},
 		})
 		write.CloseWithError(err)
@@ -220,7 +221,7 @@ func TestSaveWaitsForAnotherSnapshot(t *testing.T) {
 	save := SaveFrom(src, snapshot.Options{}, wallMs, writeImages)
 	other, err := src.Begin(snapshot.ForSave, wallMs(), snapshot.Options{}, nil)
 	require.NoError(t, err)
-	req := SaveRequest{Quiesce: n.e.Quiesce, Cut: func() rdb.Replication { return rdb.Replication{ID: NoID} }}
+	req := SaveRequest{Quiesce: n.e.Quiesce, Cut: func() rdb.Replication { return rdb.Replication{ID: journal.NoID} }}
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	require.ErrorIs(t, save(ctx, io.Discard, req), context.Canceled)

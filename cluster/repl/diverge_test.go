@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/store/journal"
 )
 
 // diverge sends r a command that it does not know, and then one that it does.
@@ -71,7 +72,7 @@ func TestPromotionOfADivergedReplicaStartsANewHistory(t *testing.T) {
 	same(t, p, r)
 	require.Equal(t, "OK", c.do("REPLICAOF", "NO", "ONE"))
 	require.False(t, r.e.Status().Diverged)
-	require.Equal(t, NoID, r.field("master_replid2"))
+	require.Equal(t, journal.NoID, r.field("master_replid2"))
 }
 
 func TestRepairBackoff(t *testing.T) {

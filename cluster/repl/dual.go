@@ -14,6 +14,7 @@ import (
 	"github.com/sextantdb/sextant/bus/wire"
 	"github.com/sextantdb/sextant/cluster/shard/progress"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
@@ -222,7 +223,7 @@ func (l *link) askSide(side net.Conn, in *bufio.Reader) (id string, offset int64
 func parseEndOff(line string) (id string, offset int64, client string, err error) {
 	rest, ok := strings.CutPrefix(line, "$ENDOFF:")
 	words := strings.Fields(rest)
-	if !ok || len(words) != 4 || len(words[1]) != len(NoID) {
+	if !ok || len(words) != 4 || len(words[1]) != len(journal.NoID) {
 		return "", 0, "", fmt.Errorf("Received unexpected $ENDOFF response: %.80q", line)
 	}
 	if offset, err = strconv.ParseInt(words[0], 10, 64); err != nil || offset < 0 {

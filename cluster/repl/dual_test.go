@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/store/journal"
 )
 
 func dual(o *Options) { o.DualChannel = true }
@@ -47,7 +49,7 @@ func splits(t *testing.T, p *testNode) (side, main int64) {
 func TestDualChannelSync(t *testing.T) {
 	for _, mode := range []LoadMode{LoadShadow, LoadFile, LoadOnEmpty, LoadFlush} {
 		t.Run(mode.String(), func(t *testing.T) {
-			p, release := held(t, func(o *Options) { o.BacklogBytes = MinBacklogBytes })
+			p, release := held(t, func(o *Options) { o.BacklogBytes = journal.MinBacklogBytes })
 			r := newNode(t, dual, func(o *Options) { o.DisklessLoad = mode })
 			c := dial(t, p.addr())
 			follow(t, r, p.port)
@@ -174,7 +176,7 @@ func opensSide(t *testing.T, p *testNode) (side *client, id string, offset int64
 }
 
 func TestSideChannelKeepsItsPlace(t *testing.T) {
-	small := func(o *Options) { o.DualChannel, o.BacklogBytes = true, MinBacklogBytes }
+	small := func(o *Options) { o.DualChannel, o.BacklogBytes = true, journal.MinBacklogBytes }
 	write := func(c *client) {
 		for i := range 100 {
 			c.do("SET", fmt.Sprint("k", i), strings.Repeat("w", 2000))

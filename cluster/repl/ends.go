@@ -1,6 +1,10 @@
 package repl
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/sextantdb/sextant/store/journal"
+)
 
 // Behind is how many replicas have not acknowledged the whole stream yet. An orderly end waits
 // for them.
@@ -24,7 +28,7 @@ func (e *Engine) ChangeID() {
 	var primary bool
 	e.storage.Exclusive(func() {
 		if primary = !e.replica.Load(); primary {
-			e.Stream.ReplaceHistory(History{ID: e.newID(), ID2: NoID, Second: -1}, false)
+			e.Stream.ReplaceHistory(journal.History{ID: e.newID(), ID2: journal.NoID, Second: -1}, false)
 		}
 	})
 	if primary {

@@ -27,7 +27,7 @@ type Counters struct {
 // Engine is the replication of one node. It changes the role, and leaves the rest to its two sides.
 type Engine struct {
 	// Stream is dispatch's Sink.
-	Stream *Stream
+	Stream *journal.Stream
 	// Counters count.
 	Counters Counters
 
@@ -148,7 +148,7 @@ type Status struct {
 	Diverged bool
 	// Reverted: the data was reloaded from files after a failed full sync, and may lack acknowledged writes.
 	Reverted bool
-	History
+	journal.History
 	Offset int64
 	// Marker is the last marker at Offset. Copies are compared by Marker.Limit(Offset).
 	Marker journal.Marker
@@ -238,7 +238,7 @@ func (e *Engine) followLocked(host string, port int) {
 		e.storage.Exclusive(func() {
 			streamDB := max(e.Stream.TapDB(), 0)
 			if resumed != nil && e.Stream.Offset() == resumed.Offset {
-				e.Stream.ReplaceHistory(History{ID: resumed.ID, ID2: NoID, Second: -1}, true)
+				e.Stream.ReplaceHistory(journal.History{ID: resumed.ID, ID2: journal.NoID, Second: -1}, true)
 				streamDB = resumed.StreamDB
 				rebranded = true
 			}
@@ -274,9 +274,9 @@ func (e *Engine) promoteLocked() {
 		diverged := e.data.beginPromotion()
 		if _, offset, marker := e.Stream.Position(); marker == journal.Discarded {
 			// Neither a replica nor the AOF may continue from the data that is gone.
-			e.Stream.ResetMarked(History{ID: id, ID2: NoID, Second: -1}, offset, marker, false)
+			e.Stream.ResetMarked(journal.History{ID: id, ID2: journal.NoID, Second: -1}, offset, marker, false)
 		} else if wrote || diverged {
-			e.Stream.ReplaceHistory(History{ID: id, ID2: NoID, Second: -1}, false) // our replicas must copy all
+			e.Stream.ReplaceHistory(journal.History{ID: id, ID2: journal.NoID, Second: -1}, false) // our replicas must copy all
 		} else {
 			e.Stream.ForkHistory(id, false)
 		}

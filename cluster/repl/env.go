@@ -15,12 +15,13 @@ import (
 	"github.com/sextantdb/sextant/cluster/membership/peers"
 	"github.com/sextantdb/sextant/cluster/shard/commit"
 	"github.com/sextantdb/sextant/store/disk"
+	"github.com/sextantdb/sextant/store/journal"
 )
 
 // env is what the Engine and both of its sides share: the node's services, the journal and the lifetime. It has no lock.
 type env struct {
-	Stream   *Stream   // immutable
-	Counters *Counters // immutable
+	Stream   *journal.Stream // immutable
+	Counters *Counters       // immutable
 
 	deps    Deps            // immutable after Start. Now is monotonic: the wall clock at New, plus the time since
 	wall    func() int64    // immutable: the caller's Deps.Now

@@ -13,6 +13,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/shard/commit"
 	"github.com/sextantdb/sextant/cluster/shard/progress"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
@@ -350,7 +351,7 @@ func (g *group) cut(want handshake) rdb.Replication {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.ensureBacklog()
-	var cursors []**Cursor
+	var cursors []**journal.Cursor
 	for _, r := range e.replicas {
 		if !e.servable() || r.progress.Stage != progress.AwaitsSnapshot || r.skipData != want.skipData || r.skipFunc != want.skipFunc || r.dialect() != want.dialect() {
 			continue

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/sextantdb/sextant/cluster/shard/progress"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/stat"
 )
 
@@ -24,14 +25,14 @@ func (e *Engine) Register(s *stat.Section) {
 		f, _ := e.handover.current()
 		return failoverStateNames[f.state]
 	})
-	history := func(pick func(History) string) func() string {
+	history := func(pick func(journal.History) string) func() string {
 		return func() string {
 			h, _ := e.Stream.History()
 			return pick(h)
 		}
 	}
-	s.Text("master_replid", "id of the replication history", history(func(h History) string { return h.ID }))
-	s.Text("master_replid2", "its id before the last promotion", history(func(h History) string { return h.ID2 }))
+	s.Text("master_replid", "id of the replication history", history(func(h journal.History) string { return h.ID }))
+	s.Text("master_replid2", "its id before the last promotion", history(func(h journal.History) string { return h.ID2 }))
 	s.Int("master_repl_offset", "bytes of the replication stream", stat.Gauge, e.Stream.Offset)
 	s.Int("second_repl_offset", "offset up to which master_replid2 is valid", stat.Gauge, func() int64 {
 		h, _ := e.Stream.History()

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/journal"
 )
 
 // strictNode is a testNode in strict mode; committed is up to where its clients may be told.
@@ -108,7 +108,7 @@ func TestInSyncForTheFileAlone(t *testing.T) {
 	require.Equal(t, "OK", dial(t, p.addr()).do("SET", "k", "v"))
 	p.told()
 	before := p.e.Stream.End()
-	e := command.Effects{Withhold: command.ToReplicas}
+	e := journal.Effects{Withhold: journal.ToReplicas}
 	e.Append(0, []byte("SET"), []byte("k"), []byte("w"))
 	p.e.Stream.Append(&e)
 	require.Greater(t, p.e.Stream.End(), before)

@@ -523,7 +523,7 @@ func (l *link) psync(in *bufio.Reader, conn io.Reader) (from io.Reader, rest []b
 	case word == "+FULLRESYNC":
 		newID, text, _ := strings.Cut(args, " ")
 		newOffset, err := strconv.ParseInt(text, 10, 64)
-		if err != nil || len(newID) != len(NoID) || newOffset < 0 {
+		if err != nil || len(newID) != len(journal.NoID) || newOffset < 0 {
 			return nil, nil, errors.New("Master replied with wrong +FULLRESYNC syntax.")
 		}
 		e.emit(EvLink, "Full resync from master: %s:%d", newID, newOffset)
@@ -539,7 +539,7 @@ func (l *link) psync(in *bufio.Reader, conn io.Reader) (from io.Reader, rest []b
 	case word == "+CONTINUE" && valid:
 		e.emit(EvLink, "Successful partial resynchronization with master.")
 		newID := strings.TrimSpace(args)
-		if len(newID) == len(NoID) && newID != h.ID {
+		if len(newID) == len(journal.NoID) && newID != h.ID {
 			e.emit(EvLink, "Master replication ID changed to %s", newID)
 			e.downstream.dropAll("the replication ID changed")
 			e.storage.Exclusive(func() { e.Stream.ForkHistory(newID, true) })

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/sextantdb/sextant/cluster/shard/progress"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
@@ -70,7 +71,7 @@ func (l *link) fullSync(in *bufio.Reader, id string, offset int64) (rest []byte,
 	mark, marked := strings.CutPrefix(line, "$EOF:")
 	size := int64(0)
 	if marked {
-		if len(mark) != len(NoID) {
+		if len(mark) != len(journal.NoID) {
 			return nil, fmt.Errorf("Bad protocol from MASTER: end mark of %d characters", len(mark))
 		}
 	} else if size, err = strconv.ParseInt(line[1:], 10, 64); err != nil || size < 0 {
@@ -262,7 +263,7 @@ func (l *link) load(in incoming, how LoadHow) error {
 	install := func(cut func()) error {
 		release := e.Stream.Quiesce()
 		err := ds.Install(func() {
-			e.Stream.ResetMarked(History{ID: in.at.ID, ID2: NoID, Second: -1}, in.at.Offset, e.parseMarker(got.at.Marker), true)
+			e.Stream.ResetMarked(journal.History{ID: in.at.ID, ID2: journal.NoID, Second: -1}, in.at.Offset, e.parseMarker(got.at.Marker), true)
 			e.mu.Lock()
 			e.data.install()
 			e.Stream.Relay(got.at.StreamDB)

@@ -20,7 +20,7 @@ func TestFailedSyncKeepsThePositionOnlyWithTheData(t *testing.T) {
 		n.start().logged("Failed trying to load")
 		require.Equal(t, want, n.e.Status().Marker)
 		n.e.Promote(nil)
-		require.Equal(t, mode == LoadFlush, n.e.Status().ID2 == NoID, "replicas continue only from data that was kept")
+		require.Equal(t, mode == LoadFlush, n.e.Status().ID2 == journal.NoID, "replicas continue only from data that was kept")
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/shard/progress"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/journal"
 )
 
 // Member is one life of a node of a cluster: a node that restarted without proof that its data
@@ -22,7 +23,7 @@ func (m Member) String() string { return m.Node + ":" + strconv.FormatUint(m.Inc
 func parseMember(s string) (m Member, ok bool) {
 	node, inc, two := strings.Cut(s, ":")
 	n, err := strconv.ParseUint(inc, 10, 64)
-	return Member{node, n}, two && err == nil && len(node) == len(NoID)
+	return Member{node, n}, two && err == nil && len(node) == len(journal.NoID)
 }
 
 // memberOption is the option of REPLCONF by which a replica of a cluster asks, before PSYNC,

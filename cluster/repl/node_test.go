@@ -21,6 +21,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/session"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/stat"
 	"github.com/sextantdb/sextant/store/value"
@@ -216,7 +217,7 @@ func (c *testConn) CloseAfterReply()                 {}
 func (c *testConn) Push([]byte)                      {}
 func (c *testConn) TakePushes()                      {}
 func (c *testConn) SetProto(int)                     {}
-func (c *testConn) SetPubSub(bool) {}
+func (c *testConn) SetPubSub(bool)                   {}
 func (c *testConn) Throttle() func()                 { return nil }
 func (c *testConn) PeekRequests(func([][]byte) bool) {}
 
@@ -272,7 +273,7 @@ func (n *testNode) serve(raw net.Conn) {
 	}()
 	var buf []byte
 	var p resp.Parser
-	var eff command.Effects
+	var eff journal.Effects
 	chunk := make([]byte, 64<<10)
 	for {
 		args, k, bad := p.Next(buf, nil, resp.Limits{})
@@ -304,7 +305,7 @@ func (n *testNode) serve(raw net.Conn) {
 	}
 }
 
-func (n *testNode) request(c *testConn, eff *command.Effects, args [][]byte) {
+func (n *testNode) request(c *testConn, eff *journal.Effects, args [][]byte) {
 	name := strings.ToUpper(string(args[0]))
 	if cmd, err := n.table.Find(args); err == "" {
 		h := &testHost{c: c}
@@ -724,11 +725,11 @@ func newFakePrimary(t *testing.T, payload string) (port int) {
 	return l.Addr().(*net.TCPAddr).Port
 }
 
-func effects(db int, commands ...[]string) *command.Effects {
-	e := new(command.Effects)
+func effects(db int, commands ...[]string) *journal.Effects {
+	e := new(journal.Effects)
 	for _, c := range commands {
 		e.Buf = resp.AppendCommandStrings(e.Buf, c...)
-		e.Marks = append(e.Marks, command.EffectMark{DB: db, End: len(e.Buf)})
+		e.Marks = append(e.Marks, journal.EffectMark{DB: db, End: len(e.Buf)})
 	}
 	return e
 }

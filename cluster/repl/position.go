@@ -3,6 +3,7 @@ package repl
 import (
 	"errors"
 
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
@@ -51,17 +52,17 @@ func (e *replicaSide) position(exact, hasReplicas bool) *rdb.Replication {
 // does not know its role yet resumes as a primary; if Follow is called before any write, it still asks to continue from
 // r. Call Resume before Start and Follow.
 func (e *Engine) Resume(r rdb.Replication, asReplica bool) error {
-	if len(r.ID) != len(NoID) || r.Offset < 0 || r.StreamDB < 0 {
+	if len(r.ID) != len(journal.NoID) || r.Offset < 0 || r.StreamDB < 0 {
 		return errors.New("the file has an invalid replication ID, offset or database")
 	}
 	if asReplica {
 		e.data.matchJournal()
-		e.Stream.ResetMarked(History{ID: r.ID, ID2: NoID, Second: -1}, r.Offset, e.parseMarker(r.Marker), true)
+		e.Stream.ResetMarked(journal.History{ID: r.ID, ID2: journal.NoID, Second: -1}, r.Offset, e.parseMarker(r.Marker), true)
 		e.roleState.becomeReplica(r.StreamDB)
 		return nil
 	}
 	h, _ := e.Stream.History()
-	e.Stream.ResetMarked(History{ID: h.ID, ID2: r.ID, Second: r.Offset + 1}, r.Offset, e.parseMarker(r.Marker), false)
+	e.Stream.ResetMarked(journal.History{ID: h.ID, ID2: r.ID, Second: r.Offset + 1}, r.Offset, e.parseMarker(r.Marker), false)
 	e.data.loadedAt(loadedPosition{at: r, id: h.ID, offset: r.Offset, exact: true})
 	e.asPrimary.restartBacklogTTL()
 	return nil

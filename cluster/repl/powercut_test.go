@@ -14,6 +14,7 @@ import (
 
 	"github.com/sextantdb/sextant/store/disk"
 	"github.com/sextantdb/sextant/store/disk/disktest"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -75,7 +76,7 @@ func loseUnsynced(int) int { return 0 }
 
 // receiveSnapshot runs a full sync on n, and returns the RDB file that n has received.
 func receiveSnapshot(t *testing.T, n *testNode) []byte {
-	at, mark := rdb.Replication{ID: strings.Repeat("a", len(NoID)), Offset: 100}, strings.Repeat("m", len(NoID))
+	at, mark := rdb.Replication{ID: strings.Repeat("a", len(journal.NoID)), Offset: 100}, strings.Repeat("m", len(journal.NoID))
 	var snapshot bytes.Buffer
 	out := rdb.NewWriter(&snapshot, rdb.WriterOptions{})
 	out.Begin(rdb.Info{Replication: &at})

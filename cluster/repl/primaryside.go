@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/cluster/shard/progress"
+	"github.com/sextantdb/sextant/store/journal"
 )
 
 // primarySide sends the replication stream to this node's replicas. It also runs on a replica, for chained replication.
@@ -188,7 +189,7 @@ func (e *primarySide) runPump() {
 }
 
 // readerOf returns the replica that reads through c, or nil if it has disconnected.
-func (e *primarySide) readerOf(c *Cursor) *Replica {
+func (e *primarySide) readerOf(c *journal.Cursor) *Replica {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, r := range e.replicas {

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
@@ -95,7 +96,7 @@ func TestPartialSyncAfterCutLink(t *testing.T) {
 }
 
 func TestBacklogOverflowMeansFullSync(t *testing.T) {
-	p := newNode(t, func(o *Options) { o.BacklogBytes = MinBacklogBytes })
+	p := newNode(t, func(o *Options) { o.BacklogBytes = journal.MinBacklogBytes })
 	r := newNode(t)
 	px := proc.NewRoad(t, p.addr())
 	c := dial(t, p.addr())
@@ -263,7 +264,7 @@ func TestRestartContinuesFromTheFile(t *testing.T) {
 
 // A cluster node that restarts as a replica can win an election before it has followed any primary.
 func TestResumedReplicaIsPromotedBeforeItFollows(t *testing.T) {
-	at := rdb.Replication{ID: strings.Repeat("a", len(NoID)), Offset: 60}
+	at := rdb.Replication{ID: strings.Repeat("a", len(journal.NoID)), Offset: 60}
 	p, r := freshNode(t), freshNode(t)
 	require.NoError(t, p.e.Resume(at, true))
 	p.start()
@@ -293,7 +294,7 @@ func TestReplicaWithoutHistoryAsksForEverything(t *testing.T) {
 }
 
 func TestSlowReplicaIsDropped(t *testing.T) {
-	p := newNode(t, func(o *Options) { o.HardLimit = 256 << 10; o.BacklogBytes = MinBacklogBytes })
+	p := newNode(t, func(o *Options) { o.HardLimit = 256 << 10; o.BacklogBytes = journal.MinBacklogBytes })
 	c := dial(t, p.addr())
 	slow := dial(t, p.addr())
 	slow.do("REPLCONF", "listening-port", "4711", "capa", "eof", "capa", "psync2")
@@ -600,7 +601,7 @@ func TestInfoFieldsAndOrder(t *testing.T) {
 func TestEqualDataUnderLoad(t *testing.T) {
 	t.Run("one connection", func(t *testing.T) { equalUnderLoad(t) })
 	t.Run("two", func(t *testing.T) {
-		equalUnderLoad(t, dual, func(o *Options) { o.BacklogBytes, o.HardLimit = MinBacklogBytes, 100_000 })
+		equalUnderLoad(t, dual, func(o *Options) { o.BacklogBytes, o.HardLimit = journal.MinBacklogBytes, 100_000 })
 	})
 }
 

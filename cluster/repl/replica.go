@@ -47,8 +47,8 @@ type Replica struct {
 	wire     *wire.Conn // conn's; nil when it has none
 	remoteIP string
 	handshake
-	prePsync bool    // came with SYNC: acknowledges nothing
-	resumed  *Cursor // a partial sync's; nil for a full one
+	prePsync bool            // came with SYNC: acknowledges nothing
+	resumed  *journal.Cursor // a partial sync's; nil for a full one
 	unsent   []byte
 	arrived  int64 // Unix ms
 
@@ -77,8 +77,8 @@ type Replica struct {
 	gone      bool
 	progress  progress.State
 	softSince int64
-	cursor    *Cursor  // set once, before it is online; of a side channel nil again when the other one has taken over
-	other     *Replica // the other connection of a sync by two; nil: none yet
+	cursor    *journal.Cursor // set once, before it is online; of a side channel nil again when the other one has taken over
+	other     *Replica        // the other connection of a sync by two; nil: none yet
 
 	hold     *journal.Hold // guarded by e.mu; nil unless the stream is kept for a reconnection
 	noResume bool          // guarded by e.mu; the stream is not to be kept
@@ -119,7 +119,7 @@ func beneath(conn net.Conn) net.Conn {
 
 // admit takes a connection over. start is what it is sent first; with a cursor it is online at
 // once, else it waits for a full sync.
-func (e *primarySide) admit(conn net.Conn, unread, unsent []byte, h handshake, prePsync bool, c *Cursor, start string) *Replica {
+func (e *primarySide) admit(conn net.Conn, unread, unsent []byte, h handshake, prePsync bool, c *journal.Cursor, start string) *Replica {
 	now := e.deps.Now()
 	r := &Replica{
 		e: e, conn: conn, handshake: h, prePsync: prePsync, unsent: append(append([]byte(nil), unsent...), start...),

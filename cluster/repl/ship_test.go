@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/journal"
 )
 
 // shippingEngine is a primary whose appenders call Ship, with one online replica, and that one's end of the connection.
@@ -112,7 +113,7 @@ func TestEveryByteIsShippedOnceInOrder(t *testing.T) {
 // One write larger than the limit of a replica's lag is no reason to drop one that reads, and its like are one for one
 // that does not.
 func TestOnlyWhoDoesNotReadLags(t *testing.T) {
-	e, theirs := shippingEngine(t, func(o *Options) { o.HardLimit, o.BacklogBytes = 32<<10, MinBacklogBytes })
+	e, theirs := shippingEngine(t, func(o *Options) { o.HardLimit, o.BacklogBytes = 32<<10, journal.MinBacklogBytes })
 	e.Start()
 	large := effects(0, []string{"SET", "k", string(make([]byte, 256<<10))})
 	write := func() int64 {

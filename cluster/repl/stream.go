@@ -2,20 +2,6 @@ package repl
 
 import (
 	"github.com/sextantdb/sextant/resp"
-	"github.com/sextantdb/sextant/store/journal"
-)
-
-// The replication stream is the node's journal.
-type (
-	Stream  = journal.Stream
-	Cursor  = journal.Cursor
-	History = journal.History
-)
-
-// See package journal.
-const (
-	NoID            = journal.NoID
-	MinBacklogBytes = journal.MinBacklogBytes
 )
 
 var (

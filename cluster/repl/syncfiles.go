@@ -8,6 +8,7 @@ import (
 	"math"
 
 	"github.com/sextantdb/sextant/store/disk"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
@@ -221,7 +222,7 @@ func (e *replicaSide) reloaded(at rdb.Replication) {
 	id := e.newID()
 	defer e.Stream.Quiesce()()
 	e.storage.Exclusive(func() {
-		e.Stream.ResetMarked(History{ID: id, ID2: NoID, Second: -1}, at.Offset, e.parseMarker(at.Marker).ClosedAt(at.Offset), true)
+		e.Stream.ResetMarked(journal.History{ID: id, ID2: journal.NoID, Second: -1}, at.Offset, e.parseMarker(at.Marker).ClosedAt(at.Offset), true)
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		e.data.revert(loadedPosition{at: at, id: id, offset: at.Offset})

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/journal"
 )
 
 func TestRejectedFileRestoresThePreviousOne(t *testing.T) {
@@ -28,7 +29,7 @@ func TestRejectedFileRestoresThePreviousOne(t *testing.T) {
 		}}
 		n.start()
 		wire := strings.NewReader(fmt.Sprintf("$%d\r\n%s", len(duplicateKey), duplicateKey))
-		_, err := newLink(n.e.asReplica, "", 0).fullSync(bufio.NewReader(wire), NoID, 0)
+		_, err := newLink(n.e.asReplica, "", 0).fullSync(bufio.NewReader(wire), journal.NoID, 0)
 		require.ErrorContains(t, err, "duplicated key")
 		got, err := os.ReadFile(path)
 		require.NoError(t, err)

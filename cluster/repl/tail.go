@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/stat"
 )
 
@@ -65,7 +66,7 @@ func (o TailOptions) budget(disk diskSpace, used, dataBytes int64) tailBudget {
 // delays an event loop.
 type tail struct {
 	// Immutable.
-	stream *Stream
+	stream *journal.Stream
 	budget func(used int64) (tailBudget, error)
 	listen Listener
 
@@ -168,7 +169,7 @@ func (t *tail) log(warning bool, format string, args ...any) {
 }
 
 // next is Cursor.Next that also reads from the disk, into buf. It drops a tail that is damaged.
-func (t *tail) next(c *Cursor, buf *[]byte) (p []byte, ok bool) {
+func (t *tail) next(c *journal.Cursor, buf *[]byte) (p []byte, ok bool) {
 	p, ok = c.Next()
 	if ok {
 		return p, true

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/resp"
 )
 
@@ -71,7 +72,7 @@ func (c *call) withPriority(p priority, attempt func() error) error {
 func (c *call) await(over shortage) error {
 	c.s.waiters.Add(1)
 	defer c.s.waiters.Add(-1)
-	for c.txn == nil && sleep(c.ctx, shortagePoll) {
+	for c.txn == nil && sleep.For(c.ctx, shortagePoll) {
 		if over() {
 			return nil
 		}

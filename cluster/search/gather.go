@@ -11,6 +11,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/membership/refusal"
 	"github.com/sextantdb/sextant/cluster/search/catalog"
 	"github.com/sextantdb/sextant/cluster/search/ft"
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/slot"
@@ -64,7 +65,7 @@ func (c *call) gather(def *catalog.Index, q question) (parts []*part, err error)
 		if def != nil && !c.s.defines(def) {
 			return nil, errRedefined
 		}
-		if c.ctx.Err() != nil || !sleep(c.ctx, min(time.Duration(round*round)*time.Millisecond/4, maxBackoff)) {
+		if c.ctx.Err() != nil || !sleep.For(c.ctx, min(time.Duration(round*round)*time.Millisecond/4, maxBackoff)) {
 			if refusal, _ := errors.AsType[resp.Error](obstacle); refusal == errBuilding || refusal.Code() == "CLUSTERDOWN" {
 				return nil, refusal
 			}

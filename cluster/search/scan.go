@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -51,7 +52,7 @@ func (n *indexer) scan(ctx context.Context) {
 	var set *indexSet
 	var pending []*index
 	for table := 0; ctx.Err() == nil; table = (table + 1) % n.tables() {
-		for n.deps.Loading() && sleep(ctx, scanPoll) {
+		for n.deps.Loading() && sleep.For(ctx, scanPoll) {
 			set, pending = nil, nil // the load needs the memory of the indexes that it has replaced
 		}
 		n.started.Store(true)
@@ -112,7 +113,7 @@ func (n *indexer) scanTable(ctx context.Context, t *store.Txn, table slot.Slot, 
 		}
 		for weight > 0 && n.outOfMemory(indexes) && wanted() {
 			// An altered index may fit only without its predecessor.
-			if !slices.ContainsFunc(indexes, n.dropPredecessor) && sleep(ctx, scanPoll) {
+			if !slices.ContainsFunc(indexes, n.dropPredecessor) && sleep.For(ctx, scanPoll) {
 				n.stalled.Store(true)
 			}
 		}
@@ -177,14 +178,4 @@ func (n *indexer) buildNow(ctx context.Context, t *store.Txn, x *index, existing
 	}
 	n.markBuilt(x)
 	return x.queue.drain(ctx)
-}
-
-// sleep reports false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

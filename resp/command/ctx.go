@@ -5,6 +5,7 @@ import (
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -46,7 +47,7 @@ type Ctx struct {
 	// Standing is what TIME tells the running script.
 	Standing StandingClock
 	// Effects collects what must reach the append only file and the replicas.
-	Effects Effects
+	Effects journal.Effects
 	// Err is the error the call answered, "" when it did not fail; for the statistics.
 	Err resp.Error
 	// ReplyBytes is the size of the reply once the handler has returned; for the statistics.
@@ -136,7 +137,7 @@ func (c *Ctx) PropagateAs(argv ...[]byte) {
 	c.quiet = true
 	withhold := c.Effects.Withhold
 	if c.Cmd.Passing() {
-		withhold |= ToAOF
+		withhold |= journal.ToAOF
 	}
 	c.Effects.AppendExcept(c.Txn.DB(), withhold, argv)
 }

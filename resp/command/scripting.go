@@ -1,6 +1,9 @@
 package command
 
-import "github.com/sextantdb/sextant/resp"
+import (
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/journal"
+)
 
 // ScriptRules are what a script or function declared about itself, and how it was called.
 type ScriptRules struct {
@@ -45,7 +48,7 @@ type Scripts interface {
 	// ScriptAllowed says whether the caller may run argv; known is false when there is no such command.
 	ScriptAllowed(c *Ctx, argv [][]byte) (ok, known bool)
 	// ScriptRepl says who receives what the script writes from now on.
-	ScriptRepl(c *Ctx, to Targets)
+	ScriptRepl(c *Ctx, to journal.Targets)
 	// ScriptInterrupt is asked now and then while the script runs; a text ends it.
 	ScriptInterrupt(c *Ctx) string
 	// PinnedCode returns the script or library that EVALSHA or FCALL referred to when it was accepted, possibly on another node,

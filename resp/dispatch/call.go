@@ -4,6 +4,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/scripts"
 	"github.com/sextantdb/sextant/resp/session"
+	"github.com/sextantdb/sextant/store/journal"
 )
 
 // call runs one command inside the held stripes and settles what it propagates.
@@ -120,7 +121,7 @@ func (w *worker) settleExpired(base, events int) {
 		shift := len(e.Buf) - begin
 		e.Buf = append(e.Buf, own...)
 		for _, m := range marks {
-			e.Marks = append(e.Marks, command.EffectMark{DB: m.DB, End: m.End + shift, Withheld: m.Withheld})
+			e.Marks = append(e.Marks, journal.EffectMark{DB: m.DB, End: m.End + shift, Withheld: m.Withheld})
 		}
 		w.spare.Buf, w.spare.Marks = own, marks
 	}

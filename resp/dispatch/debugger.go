@@ -5,6 +5,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/scripts"
 	"github.com/sextantdb/sextant/resp/session"
+	"github.com/sextantdb/sextant/store/journal"
 )
 
 // Debugger runs the calls of a script that somebody steps through. Redis stands still meanwhile, or forks; here each call is
@@ -82,4 +83,4 @@ func (g *Debugger) Call(argv [][]byte, proto int) []byte {
 func (g *Debugger) Allowed(argv [][]byte) (ok, known bool) { return g.w.ScriptAllowed(&g.w.ctx, argv) }
 
 // SetTargets says where what the script writes from now on goes.
-func (g *Debugger) SetTargets(to command.Targets) { g.w.ScriptRepl(&g.w.ctx, to) }
+func (g *Debugger) SetTargets(to journal.Targets) { g.w.ScriptRepl(&g.w.ctx, to) }

@@ -29,6 +29,7 @@ import (
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/feature"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -57,7 +58,7 @@ func (t *tape) ships() bool {
 
 func (t *tape) Active() bool { return true }
 
-func (t *tape) Append(e *command.Effects) int64 {
+func (t *tape) Append(e *journal.Effects) int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	begin := 0

@@ -7,6 +7,7 @@ import (
 	"github.com/sextantdb/sextant/resp/dispatch/internal/housekeeping"
 	"github.com/sextantdb/sextant/resp/dispatch/internal/scripts"
 	"github.com/sextantdb/sextant/resp/internal/calls"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -48,7 +49,7 @@ func (w *worker) ScriptAllowed(c *command.Ctx, argv [][]byte) (ok, known bool) {
 	return w.scripts.ScriptAllowed(c, argv)
 }
 
-func (w *worker) ScriptRepl(c *command.Ctx, to command.Targets) { w.scripts.ScriptRepl(c, to) }
+func (w *worker) ScriptRepl(c *command.Ctx, to journal.Targets) { w.scripts.ScriptRepl(c, to) }
 func (w *worker) ScriptInterrupt(c *command.Ctx) string         { return w.scripts.ScriptInterrupt(c) }
 func (w *worker) KillScript(eval bool) resp.Error               { return w.scripts.KillScript(eval) }
 func (w *worker) SlowScript() (command.RunningScript, bool)     { return w.scripts.SlowScript() }

@@ -3,6 +3,7 @@ package dispatch
 import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/journal"
 )
 
 // Router says where a call on a slot runs. A node alone has none: everything is local.
@@ -22,7 +23,7 @@ type Sink interface {
 	// Append adds one unit: SELECT where the database changes, MULTI and EXEC around several
 	// commands. It returns the stream's offset behind it. Called with the stripes locked, so
 	// that the order of the stream is the order of execution of every key.
-	Append(e *command.Effects) (offset int64)
+	Append(e *journal.Effects) (offset int64)
 }
 
 // Shipper sends on what was appended to the Sink.
@@ -91,7 +92,7 @@ func (d *Dispatcher) SetCommit(c Commit, repliesWait bool) {
 }
 
 // publish appends what the open Txn has changed to the Sink, and returns the offset behind it.
-func (w *worker) publish(e *command.Effects) int64 {
+func (w *worker) publish(e *journal.Effects) int64 {
 	offset := w.d.sink.Append(e)
 	w.unshipped = true
 	if p := w.d.commit.Load(); p != nil {
@@ -128,7 +129,7 @@ func (d *Dispatcher) hold(c *client) {
 type noSink struct{}
 
 func (noSink) Active() bool                  { return false }
-func (noSink) Append(*command.Effects) int64 { return 0 }
+func (noSink) Append(*journal.Effects) int64 { return 0 }
 
 type noShipper struct{}
 

@@ -11,6 +11,7 @@ import (
 	"github.com/sextantdb/sextant/resp/dispatch/internal/scripts"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -51,7 +52,7 @@ type worker struct {
 	noted    server.Note     // what foresee has noted of the call that begins; see collect
 	request  pending         // what the client has sent, while that is served; a first run has only its arguments
 	channels bool            // slots are, at least in part, those of shard channels
-	spare    command.Effects // scratch of settle
+	spare    journal.Effects // scratch of settle
 	events   []keyEvent
 	names    []byte // keys of events
 	reads    []command.KeyRef

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/membership/health"
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/store/stat"
 )
 
@@ -40,7 +41,7 @@ func (s *Service) Lag() (lag time.Duration, registered bool) {
 // AwaitArchived polls until the archive has the writes so far, because a successor that has just restarted lacks their journal. It
 // returns at once without replicas, or if no archiver has reported for drainPatience.
 func (s *Service) AwaitArchived(ctx context.Context) {
-	for v, began := s.view.Load(), time.Now(); ctx.Err() == nil && len(v.Replicas(v.Me)) > 0; sleep(ctx, drainPoll) {
+	for v, began := s.view.Load(), time.Now(); ctx.Err() == nil && len(v.Replicas(v.Me)) > 0; sleep.For(ctx, drainPoll) {
 		if p := s.progress(); time.Since(p.reported) > drainPatience || !p.through.Before(began) {
 			return
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/recovery/cut"
 	"github.com/sextantdb/sextant/cluster/shard/commit"
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store/journal"
@@ -58,7 +59,7 @@ func (s *Service) read(shard string, from cut.Cursor, limit int64) (h *horizon, 
 	h = s.committed.Load()
 	if h == nil || h.History != history || h.Offset <= from.Offset {
 		if h != nil && limit > 0 {
-			sleep(s.life, min(time.Until(h.now.End()), cut.TickLength))
+			sleep.For(s.life, min(time.Until(h.now.End()), cut.TickLength))
 		}
 		h = s.commit(shard)
 		if h == nil && s.leads(shard) {

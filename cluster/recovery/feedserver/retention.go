@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/journal"
 )
@@ -131,13 +132,6 @@ func (s *Service) AwaitDrained(ctx context.Context) {
 	_, draining := s.drainState()
 	for draining && s.stamped.Load() != nil && ctx.Err() == nil {
 		_, draining = s.drainState()
-		sleep(ctx, drainPoll)
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
+		sleep.For(ctx, drainPoll)
 	}
 }

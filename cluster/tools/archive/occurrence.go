@@ -166,7 +166,7 @@ func (l Log) segmentEnd(ctx context.Context, start int64) (Header, error) {
 		return Header{}, nil
 	}
 	h, err := l.Header(ctx, start-1)
-	if errors.As(err, new(*ObjectError)) {
+	if _, ok := errors.AsType[*ObjectError](err); ok {
 		return Header{}, nil
 	}
 	return h, err

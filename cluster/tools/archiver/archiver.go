@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/cluster/tools/archive"
 	"github.com/sextantdb/sextant/cluster/tools/backup"
 	"github.com/sextantdb/sextant/cluster/tools/feed"
@@ -115,7 +116,7 @@ func (a *archiver) run(ctx context.Context) (err error) {
 			return session.Errorf(RejectionAdvice, "%v", err)
 		default:
 			a.retrying(ctx, err)
-			session.Sleep(ctx, ObjectInterval)
+			sleep.For(ctx, ObjectInterval)
 		}
 	}
 	return nil
@@ -183,7 +184,7 @@ func (a *archiver) standBy(ctx context.Context) {
 		seen, a.bases.rivalSeen = head.Seq, time.Now()
 		a.rejections.Progress()
 		a.events.Add("another archiver is writing the log; standing by")
-		session.Sleep(ctx, takeoverObjects*head.Interval()) // a bucket sends no notifications
+		sleep.For(ctx, takeoverObjects*head.Interval()) // a bucket sends no notifications
 	}
 }
 
@@ -272,7 +273,7 @@ func (a *archiver) store(ctx context.Context, head archive.Header, b tickBatch, 
 			break
 		}
 		a.retrying(ctx, err)
-		session.Sleep(ctx, ObjectInterval)
+		sleep.For(ctx, ObjectInterval)
 	}
 	// After a long stall, the number may have been free because retention had deleted it. The wall clock includes a suspension.
 	if err == nil && time.Since(confirmed.Round(0)) > idleInterval+max(idleInterval, a.LogEvery) {

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/cluster/tools/archive"
 	"github.com/sextantdb/sextant/cluster/tools/backup"
 	"github.com/sextantdb/sextant/cluster/tools/feed"
@@ -112,7 +113,7 @@ func (k *baseKeeper) startLog(ctx context.Context, head archive.Header, gap stri
 		if errors.Is(err, archive.ErrTaken) {
 			return err
 		}
-		session.Sleep(ctx, min(k.backoff, idleInterval)) // the job has reported the error
+		sleep.For(ctx, min(k.backoff, idleInterval)) // the job has reported the error
 		if session.Rejected(err) || errors.Is(err, fs.ErrPermission) || lacksSpace(err) {
 			return err
 		}

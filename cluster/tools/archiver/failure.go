@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
@@ -28,7 +29,7 @@ func (r *failureReporter) note(err error, retryIn time.Duration) {
 
 // run reports until ctx ends. Its first report withdraws that of an earlier process.
 func (r *failureReporter) run(ctx context.Context) {
-	for shown := true; session.Sleep(ctx, failureReportInterval); {
+	for shown := true; sleep.For(ctx, failureReportInterval); {
 		text := ""
 		if f := r.latest.Load(); f != nil && time.Now().Before(f.until) {
 			text = f.text

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/membership/health"
 	"github.com/sextantdb/sextant/cluster/recovery/standby"
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/cluster/tools/archive"
 	"github.com/sextantdb/sextant/cluster/tools/feed"
 	"github.com/sextantdb/sextant/cluster/tools/session"
@@ -39,7 +40,7 @@ func (a *archiver) admit(ctx context.Context, c *session.Cluster, head *archive.
 				a.events.Add(standbyclient.DescribeFence(l))
 			}
 		}
-		session.Sleep(ctx, ObjectInterval/2) // a bucket sends no notifications
+		sleep.For(ctx, ObjectInterval/2) // a bucket sends no notifications
 		if err := end.Poll(ctx, ObjectInterval/2); err != nil {
 			return err
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/membership/shared"
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/cluster/tools/archive"
 	"github.com/sextantdb/sextant/cluster/tools/backup"
 	"github.com/sextantdb/sextant/cluster/tools/feed"
@@ -64,7 +65,7 @@ func (p *statePoller) run(ctx context.Context) {
 			failures = 0
 		} else if errors.Is(err, errSuperseded) {
 			return
-		} else if session.Sleep(ctx, ObjectInterval) && failures > 10 { // fewer are normal during a failover
+		} else if sleep.For(ctx, ObjectInterval) && failures > 10 { // fewer are normal during a failover
 			p.events.Add("cannot read the users, settings and libraries: " + err.Error())
 		}
 	}
@@ -103,7 +104,7 @@ func (p *statePoller) watch(ctx context.Context, c *session.Cluster) error {
 	if final != nil {
 		p.demotion.Drained.Store(&FinalTick{max(final.Tick, tick), final.Epoch})
 	}
-	for end := time.Now().Add(refresh); session.Sleep(ctx, statePollInterval) && !p.stale.Load() && time.Now().Before(end); {
+	for end := time.Now().Add(refresh); sleep.For(ctx, statePollInterval) && !p.stale.Load() && time.Now().Before(end); {
 		if now, err := version(); err != nil || now != before {
 			return err
 		}

@@ -249,7 +249,7 @@ func snapshotWithRetry(ctx context.Context, s *session.Session, c *session.Clust
 			last = err
 		}
 		delay := retryDelay(snap.pause, err)
-		if errors.As(err, new(session.DistanceError)) {
+		if _, ok := errors.AsType[session.DistanceError](err); ok {
 			delay = max(delay, min(delay<<doublings, time.Until(end)))
 			doublings = min(doublings+1, maxDistanceDoublings)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/membership/refusal"
 	"github.com/sextantdb/sextant/cluster/membership/shared"
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
@@ -26,7 +27,7 @@ func retryRestoreRecord(ctx context.Context, s *session.Session, c *session.Clus
 		exists, err = sendRestoreRecord(ctx, c, mode)
 		code := session.ErrorCode(err) // empty for a lost connection
 		temporary := code == "" || refusal.Record.Has(code)
-		if err == nil || !temporary || !time.Now().Before(end) || !session.Sleep(ctx, 4*session.PollInterval) {
+		if err == nil || !temporary || !time.Now().Before(end) || !sleep.For(ctx, 4*session.PollInterval) {
 			return exists, err
 		}
 		s.Disconnect()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/recovery/cut"
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/cluster/tools/follow"
 	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/resp"
@@ -37,7 +38,7 @@ func retry(ctx context.Context, c Cluster, attempt func(context.Context, *direct
 		if ctx.Err() == nil || last == nil {
 			last = err
 		}
-		if !session.Sleep(ctx, retryInterval) {
+		if !sleep.For(ctx, retryInterval) {
 			return fmt.Errorf("%w: %w", ctx.Err(), last)
 		}
 	}

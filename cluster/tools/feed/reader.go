@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/recovery/cut"
-	"github.com/sextantdb/sextant/cluster/tools/session"
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/cluster/tools/split"
 )
 
@@ -81,7 +81,7 @@ func Open(ctx context.Context, c Cluster, from Position) (*Reader, error) {
 // watch polls, because nodes do not announce a change of the topology to clients.
 func (s *source) watch(d *directory) {
 	defer d.remote.Disconnect()
-	for session.Sleep(s.life, lookupInterval) {
+	for sleep.For(s.life, lookupInterval) {
 		m, err := d.lookup(s.life)
 		if err != nil {
 			m = s.lookup.Load().members

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/recovery/cut"
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/resp"
 )
@@ -101,7 +102,7 @@ func (s *stream) fetch(ctx context.Context, at cut.Cursor) {
 
 // request repeats a read on the shard's current primary until it succeeds or cannot succeed.
 func (s *stream) request(ctx context.Context, primary, replica *session.Remote, at cut.Cursor) (c chunk, err error) {
-	for seen := time.Now(); ctx.Err() == nil; session.Sleep(ctx, retryInterval) {
+	for seen := time.Now(); ctx.Err() == nil; sleep.For(ctx, retryInterval) {
 		found := s.source.lookup.Load()
 		addr, exists := found.primaries[s.shard]
 		switch {
@@ -161,7 +162,7 @@ func (s *stream) readFromReplicas(ctx context.Context, primary callFunc, replica
 func (s *stream) whilePrimary(ctx context.Context, addr string) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	s.source.workers.Go(func() {
-		for session.Sleep(ctx, lookupInterval) {
+		for sleep.For(ctx, lookupInterval) {
 			if s.source.lookup.Load().primaries[s.shard] != addr {
 				cancel()
 			}

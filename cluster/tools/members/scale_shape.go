@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/membership/shape"
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/resp"
 )
@@ -30,7 +31,7 @@ func (s *scaling) applyAndDeclare(ctx context.Context) (Scaled, error) {
 	running, end := context.WithCancelCause(ctx)
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
-		for session.Sleep(running, time.Second) {
+		for sleep.For(running, time.Second) {
 			if info, _ := holder.Info(running, "CLUSTER", "INFO"); shapeOf(info).Version > s.shape.Version {
 				end(resp.Errorf("SUPERSEDED %v", shape.ErrSuperseded))
 			}
@@ -71,7 +72,7 @@ func (s *scaling) awaitSteps(ctx context.Context, r *session.Remote) {
 	for {
 		info, _ := r.Info(ctx, "CLUSTER", "INFO")
 		st := shapeOf(session.Vitals(info))
-		if st.State != "changing" || !session.Sleep(ctx, shapePoll) {
+		if st.State != "changing" || !sleep.For(ctx, shapePoll) {
 			return
 		}
 		s.ReportProgress(st.NextStep, 0, 1)

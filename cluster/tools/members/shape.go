@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/cluster/tools/session"
 )
@@ -233,7 +234,7 @@ func (e *shapeEntry) awaitShape(ctx context.Context, o ShapeOptions) (none Shape
 			err = e.noShape(info)
 		}
 		e.ReportProgress("waiting: "+err.Error(), 0, 1)
-		if !session.Sleep(ctx, time.Second) {
+		if !sleep.For(ctx, time.Second) {
 			return none, err
 		}
 	}
@@ -328,7 +329,7 @@ func (e *shapeEntry) change(ctx context.Context, old ShapeStatus, o ShapeOptions
 		}
 		e.ReportProgress(reason, 0, 1)
 		switch {
-		case session.Sleep(ctx, shapePoll):
+		case sleep.For(ctx, shapePoll):
 		case drained || old.Shape == o.Shape:
 			return ShapeStatus{}, session.Errorf("The nodes continue; see sextant cluster status.", "the shape was not reached; %s", reason)
 		default:

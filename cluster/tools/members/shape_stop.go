@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
@@ -66,7 +67,7 @@ func AnnounceStop(ctx context.Context, opts session.Options, addr string, drain 
 		case needed != "":
 			announced, reason = true, shapeOf(info).pending()
 		}
-		if !session.Sleep(ctx, shapePoll) {
+		if !sleep.For(ctx, shapePoll) {
 			return true, session.Errorf("Keep the node running, or start it again with its directory.", "the shard of %s still needs it; %s", addr, reason)
 		}
 	}

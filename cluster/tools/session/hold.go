@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/sextantdb/sextant/cluster/sleep"
 )
 
 const (
@@ -52,7 +54,7 @@ func (c *Cluster) HoldShape(ctx context.Context) (release func(), _ error) {
 	running, stop := context.WithCancel(ctx)
 	var renewer sync.WaitGroup
 	renewer.Go(func() {
-		for Sleep(running, holdRenewal) {
+		for sleep.For(running, holdRenewal) {
 			_ = h.renew(ctx, holdLease) // the next node is asked within the lease
 		}
 	})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/membership/health"
 	"github.com/sextantdb/sextant/cluster/recovery/standby"
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/cluster/tools/archive"
 	"github.com/sextantdb/sextant/cluster/tools/archiver"
 	"github.com/sextantdb/sextant/cluster/tools/backup"
@@ -177,9 +178,9 @@ func (f *standbyFollower) run(ctx context.Context) error {
 			return session.Errorf(archiver.RejectionAdvice, "the standby cannot continue: %v", err)
 		case f.lasts(err):
 			f.events.Add("retrying: " + withAdvice(err))
-			session.Sleep(ctx, surveyInterval)
+			sleep.For(ctx, surveyInterval)
 		default: // at random, so that one of two followers gets ahead
-			session.Sleep(ctx, rand.N(2*tailInterval))
+			sleep.For(ctx, rand.N(2*tailInterval))
 		}
 	}
 	return nil
@@ -235,7 +236,7 @@ func (f *standbyFollower) swapRole(ctx context.Context, c *session.Cluster, next
 // attempt does what the cluster's role requires. It returns nil after it has changed that role.
 func (f *standbyFollower) attempt(ctx context.Context, s *session.Session, c *session.Cluster) error {
 	// Only a follower that waits, in an unchanged role, may see an old end of the log.
-	for period := time.Duration(0); ; session.Sleep(ctx, surveyInterval) { // a bucket sends no notifications
+	for period := time.Duration(0); ; sleep.For(ctx, surveyInterval) { // a bucket sends no notifications
 		if period != 0 {
 			f.rejections.Progress()
 		}
@@ -400,7 +401,7 @@ func (f *standbyFollower) load(ctx context.Context, s *session.Session, r *stand
 		return stalled.err
 	}
 	if r.At.Step > 0 { // do not compete with another follower: each attempt reads the base from its start
-		session.Sleep(ctx, surveyInterval)
+		sleep.For(ctx, surveyInterval)
 		if err := r.checkPositions(ctx); err != nil {
 			return err
 		}
@@ -444,7 +445,7 @@ func (f *standbyFollower) tail(ctx context.Context, r *standbyReplay) error {
 		f.report(ctx, r.cluster, nil)
 		f.compareSettings(ctx, r.cluster)
 		f.cluster.KeepMembersCurrent(ctx)
-		session.Sleep(ctx, tailInterval)
+		sleep.For(ctx, tailInterval)
 		if time.Since(checked) > surveyInterval { // a restart can take a shard back while the log is idle
 			checked = time.Now()
 			if err := r.checkPositions(ctx); err != nil {

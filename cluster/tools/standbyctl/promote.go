@@ -11,6 +11,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/membership/health"
 	"github.com/sextantdb/sextant/cluster/recovery/standby"
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/cluster/tools/archive"
 	"github.com/sextantdb/sextant/cluster/tools/archiver"
 	"github.com/sextantdb/sextant/cluster/tools/backup"
@@ -199,7 +200,7 @@ func (p *promoter) run(ctx context.Context) error {
 		}
 		last = err
 		p.progress("retrying: "+err.Error(), 0, 1)
-		session.Sleep(ctx, tailInterval)
+		sleep.For(ctx, tailInterval)
 	}
 }
 
@@ -344,7 +345,7 @@ func (p *promoter) catchUp(ctx context.Context) error {
 		p.progress("applying the log", int(r.At.Seq), int(p.log.Last.Seq))
 		err = r.catchUp(ctx, nil, p.log.Last.Seq)
 		r.Close()
-		if errors.As(err, new(archive.KeyError)) {
+		if _, ok := errors.AsType[archive.KeyError](err); ok {
 			return p.awaitFollower(ctx, err)
 		} else if !errors.Is(err, standby.ErrMoved) || !session.Pause(ctx) {
 			return err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/recovery/standby"
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/cluster/tools/archive"
 	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/cluster/tools/standbyclient"
@@ -64,7 +65,7 @@ func (p *promoter) awaitFollower(ctx context.Context, keyErr error) error {
 		if time.Now().After(end) {
 			return session.Permanent(keyErr)
 		}
-		session.Sleep(ctx, tailInterval) // the nodes send no notification
+		sleep.For(ctx, tailInterval) // the nodes send no notification
 		at, err = p.leastPosition(ctx)
 	}
 	return keyErr

@@ -14,6 +14,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/glob"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -95,9 +96,9 @@ var debugVerbs = []debugVerb{
 }
 
 func debugReplicate(c *command.Ctx, args [][]byte) {
-	c.Effects.Withhold |= command.ToAOF
+	c.Effects.Withhold |= journal.ToAOF
 	c.PropagateAs(args...)
-	c.Effects.Withhold &^= command.ToAOF
+	c.Effects.Withhold &^= journal.ToAOF
 	c.Out.OK()
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/journal"
 )
 
 // backend is the dispatcher of one Side. It records the results of the current call; clients share only the store.
@@ -37,7 +38,7 @@ func newBackend(b *Bench, st *store.Store) *backend {
 func (*backend) Active() bool { return true }
 
 // Append implements dispatch.Sink.
-func (be *backend) Append(e *command.Effects) int64 {
+func (be *backend) Append(e *journal.Effects) int64 {
 	if !be.recording {
 		return 0
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/lua"
 	"github.com/sextantdb/sextant/resp/session"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/value"
 )
 
@@ -398,7 +399,7 @@ type host struct{ c *command.Ctx } // one pointer, so that it becomes a lua.Host
 
 func (h host) Call(argv [][]byte, proto int) []byte   { return h.c.Host.CallScript(h.c, argv, proto) }
 func (h host) Allowed(argv [][]byte) (ok, known bool) { return h.c.Host.ScriptAllowed(h.c, argv) }
-func (h host) SetRepl(flags int)                      { h.c.Host.ScriptRepl(h.c, command.Targets(flags)) }
+func (h host) SetRepl(flags int)                      { h.c.Host.ScriptRepl(h.c, journal.Targets(flags)) }
 func (h host) LoopIndex() int                         { return h.c.Host.LoopIndex() }
 func (h host) Interrupt() string                      { return h.c.Host.ScriptInterrupt(h.c) }
 

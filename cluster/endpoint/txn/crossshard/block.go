@@ -9,6 +9,7 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/endpoint/txn"
 	"github.com/sextantdb/sextant/cluster/endpoint/txn/plan"
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/dispatch"
 )
@@ -154,7 +155,7 @@ func (s *Service) poll(node bus.NodeID, token string, db int, keys [][]byte) {
 	}
 	argv := append([][]byte{[]byte("CLUSTER"), []byte("TXNWAIT"), []byte(token), strconv.AppendInt(nil, int64(db), 10)}, keys...)
 	if d := s.node.Send(ctx, node, argv); string(d.Reply) != "+OK\r\n" {
-		_ = sleep(ctx, longPoll/4) // the node is down, and its successor is not known yet
+		sleep.For(ctx, longPoll/4) // the node is down, and its successor is not known yet
 	}
 }
 

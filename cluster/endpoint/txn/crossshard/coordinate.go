@@ -12,6 +12,7 @@ import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/endpoint/txn"
 	"github.com/sextantdb/sextant/cluster/endpoint/txn/plan"
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -228,7 +229,7 @@ func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
 		default:
 			return res
 		}
-		if s.now() > giveUp || order == txn.InTurn && sleep(ctx, delay) != nil {
+		if s.now() > giveUp || order == txn.InTurn && !sleep.For(ctx, delay) {
 			return res
 		}
 		if ticket == nil && !r.Client.AwaitRetry(ctx) { // with a ticket, it would delay the units behind it
@@ -406,7 +407,7 @@ func (n *network) Send(node string, r *txn.Request) {
 	}
 	n.s.running.spawn(func() {
 		for n.s.send(bus.NodeID([]byte(node)), r, t.Hold).Status != txn.OK && n.s.now() < repeatUntil {
-			if sleep(n.s.life, t.Retry()) != nil {
+			if !sleep.For(n.s.life, t.Retry()) {
 				return
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/endpoint/txn"
 	"github.com/sextantdb/sextant/cluster/endpoint/txn/plan"
 	"github.com/sextantdb/sextant/cluster/membership/refusal"
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
@@ -379,7 +380,8 @@ func (t *term) Commit(d txn.Durability, done func()) {
 		err := t.s.node.Commit(t.ctx, d == txn.Durable)
 		t.exec.Ship() // in case there was nothing to wait for
 		for err == nil && !t.s.node.Leased() {
-			err = sleep(t.ctx, leasePoll)
+			sleep.For(t.ctx, leasePoll)
+			err = t.ctx.Err()
 		}
 		if err == nil {
 			t.do(func(*txn.Participant) {
@@ -418,14 +420,4 @@ func (t *term) Call(r *txn.Request, done func(txn.Response)) {
 		}
 		t.do(func(*txn.Participant) { done(got) })
 	})
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
-	}
-	return ctx.Err()
 }

@@ -35,6 +35,7 @@ import (
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/disk"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/stat"
 )
 
@@ -126,7 +127,7 @@ func New(d Deps) (*Mode, error) {
 	c.endpoint = newEndpoint(d.Env, a, dialer, c.shared.mayForward, func() *relay { return c.relay }, data, d.Scripts)
 	c.relay = newRelay(a, pubLinks{c.wire}, d.Shard, c.endpoint, c.shared.receive, c.tickets)
 	c.crossShard = crossshard.New(&crossShardNode{cfg: d.Config, agent: a, commits: d.Commits, scripts: d.Scripts, endpoint: c.endpoint}, d.Store)
-	c.ledger = migrate.NewLedger(func() string { return a.Self().String() }, func(e *command.Effects) { d.Repl.Stream.Append(e) })
+	c.ledger = migrate.NewLedger(func() string { return a.Self().String() }, func(e *journal.Effects) { d.Repl.Stream.Append(e) })
 	c.lost = &lostSlots{spawn: d.Spawn, groups: d.Store.Groups}
 	c.groups = c.newKeyGroups()
 	c.feed = c.newFeed()

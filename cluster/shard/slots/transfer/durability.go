@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/shard/slots/protocol"
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -81,8 +82,8 @@ func (x *exporter) forwardUntil(done func() (bool, error)) error {
 			return err
 		}
 		if x.out.pending() < frameBytes {
-			if err := sleep(x.job.ctx, forwardInterval); err != nil {
-				return err
+			if !sleep.For(x.job.ctx, forwardInterval) {
+				return context.Cause(x.job.ctx)
 			}
 		}
 		if err := x.drain(); err != nil {

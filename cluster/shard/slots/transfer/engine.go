@@ -26,12 +26,14 @@ import (
 	"github.com/sextantdb/sextant/cluster/shard/keygroup"
 	"github.com/sextantdb/sextant/cluster/shard/slots"
 	"github.com/sextantdb/sextant/cluster/shard/slots/protocol"
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/stat"
 )
@@ -332,7 +334,7 @@ func (e *Engine) Copied(s slot.Slot) bool {
 }
 
 // Observe passes the effects of a command to the running export. REQUIRES: the stripes of the changed keys are held.
-func (e *Engine) Observe(effects *command.Effects) {
+func (e *Engine) Observe(effects *journal.Effects) {
 	if f := e.feed.Load(); f != nil {
 		f.observe(effects)
 	}
@@ -399,26 +401,19 @@ func (e *Engine) performCommon(ctx context.Context, j *job, a protocol.Action) e
 	case protocol.Fence:
 		return e.ask(core.Admin{Kind: core.AdminFenceSlots})
 	case protocol.Backoff:
-		return sleep(e.life, retryInterval)
+		sleep.For(e.life, retryInterval)
+		return context.Cause(e.life)
 	}
 	panic(fmt.Sprintf("transfer: unexpected operation %d", a.Op))
 }
 
 func await(ctx context.Context, done func() bool) error {
 	for delay := pollInterval; !done(); delay = min(delay+delay/8, 20*pollInterval) {
-		if err := sleep(ctx, delay); err != nil {
-			return err
+		if !sleep.For(ctx, delay) {
+			return context.Cause(ctx)
 		}
 	}
 	return nil
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return context.Cause(ctx)
 }
 
 // causeOr prefers the reason for a cancellation to the error that followed from it.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/shard/slots/protocol"
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -235,7 +236,8 @@ func (x *exporter) batchBytes() int64 {
 // pace waits for the rate limit and calls idle meanwhile. The limit yields before it would throttle clients.
 func (x *exporter) pace(idle func() error) error {
 	for time.Now().Before(x.due) && x.out.pending() < copyBacklog/2 {
-		err := sleep(x.job.ctx, min(time.Until(x.due), paceInterval))
+		sleep.For(x.job.ctx, min(time.Until(x.due), paceInterval))
+		err := context.Cause(x.job.ctx)
 		if err == nil {
 			err = idle()
 		}

@@ -60,7 +60,7 @@ func newFeed(s *store.Store, table *command.Table, throttle func(on bool)) *feed
 	return f
 }
 
-func (f *feed) observe(e *command.Effects) {
+func (f *feed) observe(e *journal.Effects) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.keepLinksTogether(e.Links)

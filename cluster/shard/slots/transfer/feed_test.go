@@ -18,6 +18,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command/str"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -26,7 +27,7 @@ type feedSink struct{ *feed }
 
 func (s *feedSink) Active() bool { return s.feed != nil }
 
-func (s *feedSink) Append(e *command.Effects) int64 {
+func (s *feedSink) Append(e *journal.Effects) int64 {
 	s.observe(e)
 	return 0
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/shard/slots/protocol"
+	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -62,8 +63,8 @@ func (e *Engine) pull(j *job) error {
 			return err
 		}
 		e.update(j, func(s *status) { s.phase, s.message, s.retries = connecting, err.Error(), attempt })
-		if err := sleep(j.ctx, time.Duration(attempt)*retryInterval); err != nil {
-			return err
+		if !sleep.For(j.ctx, time.Duration(attempt)*retryInterval) {
+			return context.Cause(j.ctx)
 		}
 	}
 }

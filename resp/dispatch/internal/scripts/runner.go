@@ -14,6 +14,7 @@ import (
 	"github.com/sextantdb/sextant/resp/dispatch/internal/gate"
 	"github.com/sextantdb/sextant/resp/internal/calls"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/stat"
 )
@@ -125,7 +126,7 @@ func (s *Runner) ServeTransactions(t *Transaction) { s.unit = t }
 func (s *Runner) Running() bool { return s.on }
 
 // Withheld returns the targets that redis.set_repl has switched off.
-func (s *Runner) Withheld() command.Targets { return s.withheld }
+func (s *Runner) Withheld() journal.Targets { return s.withheld }
 
 // Abandoned reports, once, that the last run has stopped without an effect. If resendTo is empty, the caller must repeat it as
 // Exclusive. Otherwise that is the error with which the entry node sends it elsewhere.
@@ -153,7 +154,7 @@ type scriptRun struct {
 	readOnly       bool            // no writes may come
 	dirty          bool            // a write command was called: what is refused later would leave half
 	oom            bool            // above maxmemory when it began
-	withheld       command.Targets // by redis.set_repl
+	withheld       journal.Targets // by redis.set_repl
 	db             int             // the caller's
 	slot           int             // of the keys so far in cluster mode; -1: none yet
 	multiSlot      bool            // it counts in Inputs.MultiSlot
@@ -440,8 +441,8 @@ func (s *Runner) ScriptAllowed(c *command.Ctx, argv [][]byte) (ok, known bool) {
 }
 
 // ScriptRepl implements command.Scripts.
-func (s *Runner) ScriptRepl(_ *command.Ctx, to command.Targets) {
-	s.withheld = command.ToAll &^ to
+func (s *Runner) ScriptRepl(_ *command.Ctx, to journal.Targets) {
+	s.withheld = journal.ToAll &^ to
 }
 
 // interludeEvery is how often a script over its time lets its loop serve others.
