@@ -470,7 +470,8 @@ func (w *World) moveSlot(r *rng, a, to *proc, step core.Mono) {
 	}
 	src, dst := from.id.String(), to.id.String()
 	to.admin(core.Admin{Kind: core.AdminSetSlotImporting, Slot: s, Node: src})
-	w.at(step, func() { from.admin(core.Admin{Kind: core.AdminSetSlotMigrating, Slot: s, Node: dst}) })
+	var migrating uint64
+	w.at(step, func() { migrating = from.admin(core.Admin{Kind: core.AdminSetSlotMigrating, Slot: s, Node: dst}) })
 	w.at(2*step, func() {
 		v := from.data.kv[key]
 		_, open := from.openSlot(s)
@@ -482,10 +483,12 @@ func (w *World) moveSlot(r *rng, a, to *proc, step core.Mono) {
 		}
 	})
 	w.at(3*step, func() {
-		if from.data.kv[key] != 0 {
+		// The tools stop at an error, and CLUSTER GETKEYSINSLOT waits for the transactions that hold the slot. Otherwise the next
+		// command would take the slot from a shard that still uses it; faultRaceSlots covers that order.
+		reply, answered := from.replies[migrating]
+		if !answered || reply.Err != "" || from.data.kv[key] != 0 || from.srv.units.holds(s) {
 			return
 		}
-		w.noteAssignment(key, from, to)
 		to.admin(core.Admin{Kind: core.AdminSetSlotNode, Slot: s, Node: dst})
 		w.at(step/2, func() { from.admin(core.Admin{Kind: core.AdminSetSlotNode, Slot: s, Node: dst}) })
 	})

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/endpoint/replicas"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -38,30 +37,6 @@ func (w *World) startReaders() {
 	}
 }
 
-// noteAssignment runs when an operator ends a key-by-key migration. If the source has meanwhile given the slot to a third shard, the
-// operator takes the slot from that shard without its key, so readers may miss the key.
-func (w *World) noteAssignment(key int, from, to *proc) {
-	running := from.view != nil && to.view != nil
-	if w.lasting != nil && running && !from.ownsSlotOf(key) && to.data.kv[key] == 0 {
-		w.assignments = append(w.assignments, assignment{key, to.view.Shard})
-	}
-}
-
-// assignment is an operator's order that gives the slot of a key to a shard that lacks the key.
-type assignment struct {
-	key   int
-	shard bus.ShardID
-}
-
-// excuseAssigned stops requiring each key whose assignment has taken effect in v.
-func (w *World) excuseAssigned(v *topology.View) {
-	for _, a := range w.assignments {
-		if owner, owned := v.OwnerOf(w.slotOf(a.key)); owned && v.Nodes[owner].Shard == a.shard {
-			w.lasting[a.key] = false
-		}
-	}
-}
-
 // ownsSlotOf reports whether p's view gives the slot of key to p's shard.
 func (p *proc) ownsSlotOf(key int) bool {
 	owner, owned := p.view.OwnerOf(p.w.slotOf(key))
@@ -86,7 +61,6 @@ func newCopyMonitor(s *server) *copyMonitor {
 // beforeView runs before requests are routed by v.
 func (m *copyMonitor) beforeView(v *topology.View) {
 	if m != nil {
-		m.p.w.excuseAssigned(v)
 		m.proof.SetView(v)
 	}
 }

@@ -184,6 +184,11 @@ func (u *unitShard) wake() {
 	u.waiting = nil
 }
 
+// holds reports whether a unit holds slot s.
+func (u *unitShard) holds(s slot.Slot) bool {
+	return u != nil && u.Uses(new(slot.SetOf(slot.Range{First: s, Last: s})))
+}
+
 // delays sets an ordinary request aside if its slot is held.
 func (u *unitShard) delays(q request) bool {
 	if u == nil || u.s.p.w.p.ablateUnitWait {

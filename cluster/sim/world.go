@@ -71,8 +71,6 @@ type World struct {
 	lasting   []bool    // by key: it has existed since the readers started
 	archiver  *archiver // nil unless Params.archive is set
 
-	assignments []assignment
-
 	history    history // of a run with units
 	unitFaults *rng
 	disturbed  core.Mono // disturb rests until then
