@@ -13,10 +13,10 @@ import (
 //
 // A node joins by proving a password. From then on the members recognize it by its node key, so that changing passwords
 // cannot split the cluster. A node that has no key on record for a member takes the one it finds by dialing the member's
-// address. Release 0.1.0 has no keys; a member found to run it is recorded as keyless until it shows one.
+// address.
 //
 // With AuthTLS, the certificate replaces the rules about addresses, but no password. Options.Secret, if set, is the only password,
-// and members must prove it too. Releases before 0.5.0 have no keys over TLS, so they are the keyless ones there.
+// and members must prove it too.
 //
 // The functions are called on any goroutine.
 type Access struct {
@@ -97,67 +97,39 @@ func (r restriction) refusal(theirs bool) *refusal {
 		detail: "the nodes have no password in common; give them the same requirepass, masterauth or cluster-bus-secret"}
 }
 
-// evidence is what a handshake and the keyring say about a peer.
+// evidence is what a handshake says about a peer.
 type evidence struct {
-	key      nodeKey           // the key it proved, or keyless
+	key      nodeKey           // the key it proved
 	password bool              // it proved a password
 	proved   [sha256.Size]byte // which one, on an accepted connection
 	dialed   bool              // this node chose the address: a member's, or one given to CLUSTER MEET
 	expected bool              // this node dialed it by node id
 	private  bool              // its address is loopback or private
-
-	member    bool
-	recorded  keyRecord // zero unless it is a member
-	upgrading bool      // some member is recorded as keyless
-	alone     bool      // this node has no other members
-	certified bool      // it showed a trusted certificate
-	strict    bool      // a key cannot replace the password, which is the secret
 }
 
-// authenticates reports whether the evidence admits a peer that is under a restriction, and may be recorded.
-func (e evidence) authenticates() bool {
-	pinned := e.recorded.pinned != keyless
-	switch {
-	case e.key == keyless && e.certified:
-		// Once all members have keys, not even CLUSTER MEET admits a keyless node. A new node may join a cluster of them.
-		return e.recorded.legacy || e.dialed && (e.member && !pinned || e.upgrading || e.alone)
-	case e.key == keyless:
-		// A member may roll back only while another keyless member leaves the bus open anyway.
-		return e.private && (e.recorded.legacy || e.dialed && (!pinned || e.upgrading))
-	case e.strict:
-		return e.password
+// identifies reports whether e shows that the peer is the member id. If there is no key on record, this node must have dialed it.
+func (n *Net) identifies(id bus.NodeID, e evidence) bool {
+	if key, known := n.opts.Access.Keys.lookup(id); known {
+		return e.key == key
 	}
-	return e.password || e.key == e.recorded.pinned || e.member && !pinned && (e.expected || e.dialed && e.trustedOrigin())
+	trustedOrigin := e.private || n.opts.Auth == AuthTLS
+	return e.expected || e.dialed && trustedOrigin
 }
 
-func (e evidence) trustedOrigin() bool { return e.private || e.certified }
-
-// provisional reports whether a peer with an unverified key is admitted because it would be admitted without one. That lets
-// a member that was upgraded at a new address announce the address, where a probe then verifies the key.
-func (e evidence) provisional() bool {
-	return !e.strict && e.trustedOrigin() && e.recorded == keyRecord{legacy: true}
-}
-
-// admit completes e from the keyring, decides, and records the key of an admitted member.
+// admit decides about a peer under the restriction r, and records the key of an admitted member. A key cannot replace the secret.
 func (n *Net) admit(id bus.NodeID, r restriction, e evidence) bool {
 	access := n.opts.Access
-	var member Target
 	members := access.Members()
-	for _, m := range members {
-		if m.ID == id {
-			member, e.member, e.recorded = m, true, access.Keys.lookup(id)
-		}
-	}
-	e.upgrading, e.alone = access.Keys.Keyless() > 0, len(members) == 0
-	e.certified, e.strict = n.opts.Auth == AuthTLS, r == secretRequired
-	admitted := r == unrestricted || e.authenticates()
+	i := slices.IndexFunc(members, func(m Target) bool { return m.ID == id })
+	isMember := i >= 0
+	admitted := r == unrestricted || e.password || isMember && r != secretRequired && n.identifies(id, e)
 	switch {
-	case e.member && admitted:
+	case isMember && admitted:
 		access.Keys.record(id, e.key)
-	case e.member && !e.dialed:
-		n.requestProbe(member)
+	case isMember && !e.dialed:
+		n.requestProbe(members[i])
 	}
-	return admitted || e.provisional()
+	return admitted
 }
 
 // wants reports whether the peer that answered a dial may serve the target.

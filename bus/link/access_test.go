@@ -3,11 +3,13 @@ package link
 import (
 	"context"
 	"crypto/sha256"
+	"fmt"
 	"io"
 	"net"
 	"sync/atomic"
 	"testing"
 
+	"github.com/sextantdb/sextant/store/feature"
 	"github.com/stretchr/testify/require"
 )
 
@@ -87,74 +89,39 @@ func TestMembersAreRecognizedByKey(t *testing.T) {
 	require.Error(t, b.Probe(t.Context(), a.addr))
 }
 
-func TestKeylessMembersAreAdmittedUntilUpgraded(t *testing.T) {
-	a, old, other := startGuarded(t, 1, "pw"), startKeyless(t, 2), startKeyless(t, 3)
-	a.setMembers(old.target(), other.target())
-	for _, member := range []*testNode{old, other} {
-		member.SetPeers([]Target{a.target()})
-		linked(t, a.testNode, member)
-	}
-	require.Equal(t, 2, a.keys.Keyless())
-
-	old.Close()
-	upgraded, rolledBack := startGuarded(t, 2, "pw"), startKeyless(t, 2)
-	require.NoError(t, upgraded.Probe(t.Context(), a.addr))
-	require.NoError(t, a.probe(t.Context(), rolledBack.addr, old.id))
-
-	other.Close()
-	soon(t, "upgrade", func() bool {
-		return upgraded.Probe(t.Context(), a.addr) == nil && startGuarded(t, 3, "pw").Probe(t.Context(), a.addr) == nil && a.keys.Keyless() == 0
-	})
-	require.ErrorContains(t, a.probe(t.Context(), rolledBack.addr, old.id), "0.1.0")
+func TestKeylessMemberIsRefusedEvenWithoutAPassword(t *testing.T) {
+	a, old := startGuarded(t, 1), startKeyless(t, 2)
+	a.setMembers(old.target())
+	require.ErrorContains(t, a.probe(t.Context(), old.addr, old.id), feature.OldestPeer)
+	require.ErrorContains(t, old.Probe(t.Context(), a.addr), WrongAuth.String())
 }
 
-func TestKeylessAnswerKeepsThePinnedKey(t *testing.T) {
-	a, b := startGuarded(t, 1, "new"), startGuarded(t, 2)
-	a.setMembers(Target{ID: b.id}, Target{ID: nodeID(3)})
-	a.keys.record(b.id, b.keys.public())
-	a.keys.record(nodeID(3), keyless)
-	require.NoError(t, a.probe(t.Context(), startKeyless(t, 2).addr, b.id))
-
-	a.keys.mu.Lock()
-	saved, err := ParseKeyring(a.keys.encodeLocked())
-	a.keys.mu.Unlock()
+// After a cold upgrade, the keyring of an earlier release can have a key of zeros for a member.
+func TestStoredKeyOfZerosIsLearnedByDialing(t *testing.T) {
+	a, b := startGuarded(t, 1, "one"), startGuarded(t, 2)
+	stored, err := ParseKeyring(fmt.Appendf(nil, "%s %x\n%s %x\n", keyringHeader, a.keys.private.Bytes(), b.id, nodeKey{}))
 	require.NoError(t, err)
-	require.Equal(t, keyRecord{pinned: b.keys.public(), legacy: true}, saved.lookup(b.id))
-
-	otherKey := startGuarded(t, 2)
-	require.Error(t, a.probe(t.Context(), otherKey.addr, b.id))
-	require.Error(t, otherKey.Probe(t.Context(), a.addr))
+	a.keys.mu.Lock()
+	a.keys.members = stored.members
+	a.keys.mu.Unlock()
+	a.setMembers(b.target())
+	require.NoError(t, a.probe(t.Context(), b.addr, b.id))
 	require.NoError(t, b.Probe(t.Context(), a.addr))
-	require.Equal(t, 1, a.keys.Keyless())
 }
 
-func TestMemberUpgradedAtANewAddressNeedsNoPassword(t *testing.T) {
+func TestNewKeyEndsTheConnectionsOfTheOldOne(t *testing.T) {
 	t.Parallel()
-	a, b := startGuarded(t, 1, "one"), startGuarded(t, 2, "two")
+	a, b := startGuarded(t, 1, "pw"), startGuarded(t, 2)
 	a.setMembers(Target{ID: b.id})
-	a.keys.record(b.id, keyless)
-	b.setMembers(a.target())
+	a.keys.record(b.id, b.keys.public())
 	b.SetPeers([]Target{a.target()})
 	linked(t, a.testNode, b.testNode)
-	require.Equal(t, keyRecord{legacy: true}, a.keys.lookup(b.id), "an incoming connection pins no key")
-
-	a.setMembers(b.target())
-	soon(t, "pinned", func() bool { return a.keys.lookup(b.id) == keyRecord{pinned: b.keys.public()} })
-}
-
-func TestPinningAKeyEndsUnverifiedConnections(t *testing.T) {
-	t.Parallel()
-	a, unverified := startGuarded(t, 1, "pw"), startKeyless(t, 2)
-	a.setMembers(Target{ID: unverified.id})
-	a.keys.record(unverified.id, keyless)
-	unverified.SetPeers([]Target{a.target()})
-	linked(t, a.testNode, unverified)
 	require.NoError(t, startGuarded(t, 2, "pw").Probe(t.Context(), a.addr))
 	soon(t, "disconnected", func() bool { return len(a.Links()) == 0 })
 }
 
 func TestAddressSearchLinksOnlyMembers(t *testing.T) {
-	a, other := startGuarded(t, 1, "pw"), startKeyless(t, 2)
+	a, other := startGuarded(t, 1, "pw"), startGuarded(t, 2, "pw").testNode
 	a.SetPeers([]Target{{Addrs: []string{other.addr}, MembersOnly: true}})
 	soon(t, "a second dial", func() bool { return a.Stats.Dials.Load() >= 2 })
 	require.Empty(t, a.Links())
@@ -192,7 +159,6 @@ func FuzzKeyring(f *testing.F) {
 	k, err := NewKeyring()
 	require.NoError(f, err)
 	k.record(nodeID(1), k.public())
-	k.record(nodeID(2), keyless)
 	_, err = ParseKeyring(k.encodeLocked())
 	require.NoError(f, err)
 	f.Add(k.encodeLocked())

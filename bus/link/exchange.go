@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"net"
 	"slices"
+
+	"github.com/sextantdb/sextant/store/feature"
 )
 
 // The key exchange implements Access. It runs between the handshake's answer and proof if both ends set flagExchange. The
@@ -22,7 +24,7 @@ import (
 //
 // Over TLS, the proofs also cover the session, so a third certificate holder cannot relay them, and frames need no MAC.
 
-// Flags in byte 7 of hello and answer. Release 0.1.0 sends 0 there and ignores the byte.
+// Flags in byte 7 of hello and answer.
 const (
 	flagsAt = 7
 
@@ -89,10 +91,7 @@ func (n *Net) dialerExchange(nc net.Conn, h *hello, a *answer) (keys, error) {
 	o := offer{Key: n.opts.Access.Keys.public(), Restriction: n.restriction(policy, nc.RemoteAddr(), true)}
 	e := evidence{dialed: true, expected: !h.expected().IsZero(), private: isPrivate(nc.RemoteAddr())}
 	if a[flagsAt]&flagExchange == 0 {
-		if !n.admit(id, o.Restriction, e) {
-			return keys{}, &refusal{reason: WrongAuth, detail: n.keylessDetail()}
-		}
-		return keys{peer: e}, nil
+		return keys{}, &refusal{reason: WrongAuth, detail: keylessDetail}
 	}
 	e.key = nodeKey(a.proof())
 	k, err := n.exchangeKeys(nc, h, a, &o, e.key)
@@ -159,14 +158,5 @@ func (n *Net) acceptorExchange(nc net.Conn, h *hello, a *answer) (keys, error) {
 	return n.forFrames(k, &o, &v, e), nil
 }
 
-// admitKeyless decides about a dialer that did not set flagExchange.
-func (n *Net) admitKeyless(remote net.Addr, h *hello) bool {
-	return n.admit(h.identity().ID, n.restriction(n.policy(), remote, false), evidence{private: isPrivate(remote)})
-}
-
-func (n *Net) keylessDetail() string {
-	if n.opts.Auth == AuthTLS {
-		return "the peer runs a release before 0.5.0, which cannot prove a secret or password over TLS"
-	}
-	return "the peer runs release 0.1.0, which cannot prove a password on the bus"
-}
+// keylessDetail explains the refusal of a peer that does not set flagExchange.
+const keylessDetail = "the peer runs a release before 0.5.0; " + feature.UpgradeAdvice

@@ -216,8 +216,8 @@ func (n *Net) serverHandshake(ctx context.Context, raw net.Conn) (*conn, error) 
 		status = Myself
 	case !h.expected().IsZero() && h.expected() != self.ID:
 		status = NotExpected
-	case n.opts.Access != nil && !exchange && !n.admitKeyless(nc.RemoteAddr(), &h):
-		status, detail = WrongAuth, n.keylessDetail()
+	case n.opts.Access != nil && !exchange:
+		status, detail = WrongAuth, keylessDetail
 	}
 	var a answer
 	putHead(a[:], byte(status), n.opts.Auth, self)

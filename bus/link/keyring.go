@@ -22,30 +22,13 @@ const (
 // nodeKey is an X25519 public key.
 type nodeKey [nodeKeyLen]byte
 
-// keyless stands for a node without a key. No node can prove it, because it is a low-order point.
-var keyless nodeKey
-
-// keyRecord is what a node knows about a member. The zero value means nothing.
-type keyRecord struct {
-	pinned nodeKey // the last key it proved, or keyless
-	legacy bool    // it last answered without a key; that is unauthenticated, so it leaves pinned in place
-}
-
-// with returns the record after the member has shown key.
-func (r keyRecord) with(key nodeKey) keyRecord {
-	if key == keyless {
-		return keyRecord{pinned: r.pinned, legacy: true}
-	}
-	return keyRecord{pinned: key}
-}
-
 // Keyring holds this node's private key and the public keys of the other members. Any goroutine may use it.
 type Keyring struct {
 	private *ecdh.PrivateKey // immutable
 
-	mu      sync.Mutex // guards the fields below
-	members map[bus.NodeID]keyRecord
-	dirty   bool // changed since it was saved
+	mu      sync.Mutex             // guards the fields below
+	members map[bus.NodeID]nodeKey // the last key that each has proved
+	dirty   bool                   // changed since it was saved
 }
 
 // NewKeyring returns a keyring with a new private key.
@@ -54,11 +37,11 @@ func NewKeyring() (*Keyring, error) {
 	if err != nil {
 		return nil, fmt.Errorf("generate node key: %w", err)
 	}
-	return &Keyring{private: private, members: map[bus.NodeID]keyRecord{}, dirty: true}, nil
+	return &Keyring{private: private, members: map[bus.NodeID]nodeKey{}, dirty: true}, nil
 }
 
 // ParseKeyring decodes the text given to Access.Save: a line with keyringHeader and the private key, then a line with the
-// id and public key of each member, in hex. A member that has rolled back has a second line, with a key of zeros.
+// id and public key of each member, in hex. Releases before 0.12.0 wrote a key of zeros for a member that had none.
 func ParseKeyring(encoded []byte) (*Keyring, error) {
 	words := strings.Fields(string(encoded))
 	var secret nodeKey
@@ -69,14 +52,16 @@ func ParseKeyring(encoded []byte) (*Keyring, error) {
 	if err != nil {
 		return nil, fmt.Errorf("private key: %w", err)
 	}
-	k := &Keyring{private: private, members: map[bus.NodeID]keyRecord{}}
+	k := &Keyring{private: private, members: map[bus.NodeID]nodeKey{}}
 	for i := 2; i < len(words); i += 2 {
 		var id bus.NodeID
 		var key nodeKey
 		if !decodeHex(id[:], words[i]) || !decodeHex(key[:], words[i+1]) {
 			return nil, fmt.Errorf("line %d is not a node id and a key", i/2+1)
 		}
-		k.members[id] = k.members[id].with(key)
+		if key != (nodeKey{}) {
+			k.members[id] = key
+		}
 	}
 	return k, nil
 }
@@ -90,13 +75,7 @@ func decodeHex(dst []byte, text string) bool {
 func (k *Keyring) encodeLocked() []byte {
 	b := fmt.Appendf(nil, "%s %x\n", keyringHeader, k.private.Bytes())
 	for _, id := range slices.SortedFunc(maps.Keys(k.members), bus.NodeID.Compare) {
-		r := k.members[id]
-		if r.pinned != keyless {
-			b = fmt.Appendf(b, "%s %x\n", id, r.pinned)
-		}
-		if r.legacy {
-			b = fmt.Appendf(b, "%s %x\n", id, keyless)
-		}
+		b = fmt.Appendf(b, "%s %x\n", id, k.members[id])
 	}
 	return b
 }
@@ -116,18 +95,6 @@ func (k *Keyring) flush(save func([]byte) error) {
 	k.dirty = k.dirty || err != nil
 }
 
-// Keyless returns the number of members that are admitted without a key because their release has none; see Access.
-func (k *Keyring) Keyless() (n int) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	for _, r := range k.members {
-		if r.legacy {
-			n++
-		}
-	}
-	return n
-}
-
 func (k *Keyring) public() nodeKey { return nodeKey(k.private.PublicKey().Bytes()) }
 
 func (k *Keyring) sharedSecret(peer nodeKey) ([]byte, error) {
@@ -138,17 +105,18 @@ func (k *Keyring) sharedSecret(peer nodeKey) ([]byte, error) {
 	return k.private.ECDH(public)
 }
 
-func (k *Keyring) lookup(id bus.NodeID) keyRecord {
+func (k *Keyring) lookup(id bus.NodeID) (key nodeKey, known bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.members[id]
+	key, known = k.members[id]
+	return key, known
 }
 
 func (k *Keyring) record(id bus.NodeID, key nodeKey) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if r := k.members[id].with(key); r != k.members[id] {
-		k.members[id], k.dirty = r, true
+	if k.members[id] != key {
+		k.members[id], k.dirty = key, true
 	}
 }
 
@@ -157,6 +125,6 @@ func (k *Keyring) retain(members map[bus.NodeID]bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	before := len(k.members)
-	maps.DeleteFunc(k.members, func(id bus.NodeID, _ keyRecord) bool { return !members[id] })
+	maps.DeleteFunc(k.members, func(id bus.NodeID, _ nodeKey) bool { return !members[id] })
 	k.dirty = k.dirty || len(k.members) != before
 }

@@ -97,18 +97,19 @@ func (n *Net) probeLoop() {
 	}
 }
 
+// review records the keys of new members, and closes the connections that a handshake would now refuse.
 func (n *Net) review() {
 	access := n.opts.Access
 	members, isMember := access.Members(), map[bus.NodeID]bool{}
 	for _, i := range rand.Perm(len(members)) { // so that unreachable members cannot starve the others
 		m := members[i]
 		isMember[m.ID] = true
-		r := access.Keys.lookup(m.ID)
-		switch c := n.standing(m.ID, ForControl); {
-		case c != nil && r == keyRecord{}: // it joined over this connection
+		if _, known := access.Keys.lookup(m.ID); known {
+			continue
+		}
+		if c := n.standing(m.ID, ForControl); c != nil { // it joined over this connection
 			access.Keys.record(m.ID, c.evidence.key)
-		case c != nil && c.evidence.key == keyless: // it still runs a release without keys
-		case (r.legacy || r.pinned == keyless) && len(n.dialBack) < maxProbes:
+		} else if len(n.dialBack) < maxProbes {
 			n.requestProbe(m)
 		}
 	}
@@ -118,18 +119,20 @@ func (n *Net) review() {
 	conns := n.connsLocked()
 	n.mu.Unlock()
 	for _, c := range conns {
-		if r := access.Keys.lookup(c.peer.ID); !r.legacy && r.pinned != keyless && r.pinned != c.evidence.key && !c.evidence.password {
-			if why := n.restriction(n.policy(), c.nc.RemoteAddr(), c.peer.Dialed); why != unrestricted {
-				c.close(why.refusal(false)) // it was admitted before the member proved another key
-			}
-		}
-		if isMember[c.peer.ID] || c.peer.Dialed || c.evidence.password && slices.Contains(n.policy().Passwords, c.evidence.proved) {
+		key, known := access.Keys.lookup(c.peer.ID)
+		keyReplaced := known && key != c.evidence.key && !c.evidence.password
+		stranger := !isMember[c.peer.ID] && !c.peer.Dialed && !n.passwordStillValid(c.evidence)
+		if !keyReplaced && !stranger {
 			continue
 		}
-		if r := n.restriction(n.policy(), c.nc.RemoteAddr(), false); r != unrestricted {
+		if r := n.restriction(n.policy(), c.nc.RemoteAddr(), c.peer.Dialed); r != unrestricted {
 			c.close(r.refusal(false))
 		}
 	}
+}
+
+func (n *Net) passwordStillValid(e evidence) bool {
+	return e.password && slices.Contains(n.policy().Passwords, e.proved)
 }
 
 // requestProbe drops the request if too many wait: the member's next dial, or the next review, repeats it.

@@ -40,7 +40,6 @@ func TestOverTLSNothingReplacesTheSecretOfANodeWithAKey(t *testing.T) {
 	b := startWithTLS(t, authority, 2, "another secret")
 	for name, record := range map[string]func(*Keyring){
 		"unknown": func(*Keyring) {},
-		"keyless": func(k *Keyring) { k.record(b.id, keyless) },
 		"pinned":  func(k *Keyring) { k.record(b.id, b.keys.public()) },
 	} {
 		a := startWithTLS(t, authority, 1, tlsSecret)
@@ -53,26 +52,12 @@ func TestOverTLSNothingReplacesTheSecretOfANodeWithAKey(t *testing.T) {
 	}
 }
 
-func TestOverTLSKeylessNodesAreAdmittedOnlyDuringTheUpgrade(t *testing.T) {
+func TestOverTLSKeylessMemberIsRefused(t *testing.T) {
 	authority := tlstest.New(t)
-	a, old, stranger := startWithTLS(t, authority, 1, tlsSecret), startKeylessWithTLS(t, authority, 2), startKeylessWithTLS(t, authority, 3)
-	require.Error(t, old.Probe(t.Context(), a.addr))
-	require.NoError(t, a.Probe(t.Context(), old.addr), "a new node joins an old cluster")
-
+	a, old := startWithTLS(t, authority, 1, tlsSecret), startKeylessWithTLS(t, authority, 2)
 	a.setMembers(old.target())
-	old.SetPeers([]Target{a.target()})
-	linked(t, a.testNode, old)
-	require.Error(t, stranger.Probe(t.Context(), a.addr))
-
-	a.setMembers(Target{ID: old.id})
-	upgraded := startWithTLS(t, authority, 2, tlsSecret)
-	soon(t, "the connection without a key ends", func() bool {
-		return upgraded.Probe(t.Context(), a.addr) == nil && a.keys.Keyless() == 0 && len(a.Links()) == 0
-	})
-	for _, n := range []*testNode{old, stranger} {
-		require.ErrorContains(t, n.Probe(t.Context(), a.addr), WrongAuth.String())
-		require.ErrorContains(t, a.Probe(t.Context(), n.addr), "before 0.5.0")
-	}
+	require.ErrorContains(t, old.Probe(t.Context(), a.addr), WrongAuth.String())
+	require.ErrorContains(t, a.probe(t.Context(), old.addr, old.id), "before 0.5.0")
 }
 
 func TestProofsHoldOnlyForTheirTLSSession(t *testing.T) {

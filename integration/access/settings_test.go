@@ -56,7 +56,7 @@ type caller struct {
 	name             string
 	password, secret string
 	certificate      bool
-	keyless          bool // on the bus, it cannot run the key exchange, like an earlier release
+	keyless          bool // on the bus, it cannot run the key exchange, like a release before 0.5.0
 }
 
 var callers = []caller{
@@ -89,7 +89,7 @@ func (s settings) admitsBrowser(c caller, remote bool) bool {
 func (s settings) admitsPeer(c caller, remote bool) bool {
 	knowsPassword := s.login != "open" && c.password == password
 	switch {
-	case s.busUsesTLS() && !c.certificate:
+	case c.keyless, s.busUsesTLS() && !c.certificate:
 		return false
 	case s.busUsesSecret():
 		return c.secret == secret

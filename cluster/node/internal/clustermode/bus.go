@@ -35,7 +35,6 @@ type wire struct {
 	net       *link.Net
 	relay     *relay
 	listeners []net.Listener
-	access    *link.Access // nil with a secret and no TLS
 
 	badFrames stat.Counter
 
@@ -81,10 +80,9 @@ func (w *wire) open(v *config.Values, certs *tlsconf.Provider, guard busGuard, r
 	o.Budget[link.PubSub] = int(v.ClusterLinkSendbufLimit)
 	var err error
 	if o.Auth != link.AuthHMAC {
-		if w.access, err = guard.access(v); err != nil {
+		if o.Access, err = guard.access(v); err != nil {
 			return err
 		}
-		o.Access = w.access
 	}
 	if w.net, err = link.New(o); err != nil {
 		return err
@@ -329,6 +327,5 @@ func (w *wire) register(s *stat.Section) {
 	s.Counted("cluster_rejects_wrong_secret", "bus connections refused because of a wrong secret", &st.Rejects[link.BadProof])
 	s.Counted("cluster_rejects_wrong_auth", "bus connections refused because only one side has a secret", &st.Rejects[link.WrongAuth])
 	s.Counted("cluster_dropped_bytes", "bytes that did not fit into a connection's budget", &st.DroppedBytes)
-	s.Int("cluster_bus_keyless_members", "members admitted without a bus secret or password because they run release 0.1.0, or a release before 0.5.0 with TLS", stat.Gauge, w.keylessMembers)
 	s.Counted("cluster_bad_frames", "malformed bus frames", &w.badFrames)
 }

@@ -104,13 +104,5 @@ func (g busGuard) members() []link.Target {
 	return members
 }
 
-// keylessMembers counts the members that cannot authenticate on the bus.
-func (w *wire) keylessMembers() int64 {
-	if w.access == nil {
-		return 0
-	}
-	return int64(w.access.Keys.Keyless())
-}
-
 // Probe implements agent.Transport.
 func (w *wire) Probe(ctx context.Context, addr string) error { return w.net.Probe(ctx, addr) }

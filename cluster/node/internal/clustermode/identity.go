@@ -41,10 +41,9 @@ func (h identityHost) Members() (ids []bus.NodeID) {
 	return ids
 }
 
-// TrustsBus is false if the bus admits peers that the passwords would keep out, or if a member could not send AUTH. Over TLS,
-// keyless members do not count, because release 0.4.0 relies on tickets there.
+// TrustsBus is false if the bus admits peers that the passwords would keep out, or if a member could not send AUTH.
 func (h identityHost) TrustsBus() bool {
 	v := h.cfg.Now()
-	return v.ClusterIdentityLogin && (tlsconf.BusEnabled(v) || v.ClusterBusAuth != config.BusAuthNone && h.links.wire.keylessMembers() == 0) &&
+	return v.ClusterIdentityLogin && (tlsconf.BusEnabled(v) || v.ClusterBusAuth != config.BusAuthNone) &&
 		!slices.ContainsFunc(h.cfg.Renames, func(r command.Rename) bool { return command.Is([]byte(r.From), "AUTH") })
 }
