@@ -19,14 +19,14 @@
 // # Sizes of frames, in bytes (measured by TestFrameSizes, which fails when this table is wrong)
 //
 //	message                                     bytes
-//	ping, no news                                 179
-//	ping, 6 node rows                             851
-//	lease request                                 180
-//	vote request                                  197
-//	accept, record of 3 members                   281
+//	ping, no news                                 180
+//	ping, 6 node rows                             852
+//	lease request                                 181
+//	vote request                                  198
+//	accept, record of 3 members                   282
 //	node row alone                                112
-//	table hashes (64 buckets)                     633
-//	publish, 16-byte channel, 64-byte payload     141
+//	table hashes (64 buckets)                     634
+//	publish, 16-byte channel, 64-byte payload     142
 package bus
 
 import (
@@ -181,14 +181,16 @@ type Header struct {
 	Epoch uint64
 	// Table is the hash of the sender's node table and shard records.
 	Table uint64
-	// Protocol is the highest cluster protocol that the sender supports; 0 means Protocol1.
+	// Protocol is Protocol2. Release 0.11.0 needs it before it takes part in a change of weighted voters.
 	Protocol uint8
 	// Site identifies the kernel boot and the locked state file of the sender's process. Two
-	// processes with the same site cannot run at the same time. Releases before 0.3.0 send 0.
+	// processes with the same site cannot run at the same time.
 	Site uint64
 	// Saves counts the sender's completed durable saves, and SavesAtBoot those that its state file
 	// held at its start. A state file that was rolled back has fewer than its node has announced.
 	Saves, SavesAtBoot uint64
+	// Release is the sender's Release. Releases before 0.12.0 send none.
+	Release uint16
 }
 
 // Member is a node in one life of its data.
@@ -256,14 +258,17 @@ const (
 	RowFormed                          // it knows the voters: its slots are in the decided map, and no longer here
 	RowMigrateTo                       // had replicas once: other shards may lend it one (S12)
 	RowStrict                          // cluster-consistency strict
-	RowProtocol2                       // supports Protocol2; a flag, because protocol 1 nodes drop unknown fields when they relay a row
+	RowProtocol2                       // see RowCurrent
 	RowLeaving                         // is shutting down or being reset, and gives up its vote
-	RowFeatures1                       // supports FeatureLevel1
+	RowFeatures1                       // see RowCurrent
 	RowEndpoint                        // listens on a cluster endpoint port
-	RowFeatures2                       // supports FeatureLevel2
-	RowFeatures3                       // with RowFeatures2, supports FeatureLevel3
-	RowFeatures4                       // with RowFeatures2, supports FeatureLevel4
-	RowFeatures5                       // with RowFeatures2, supports FeatureLevel5
+	RowFeatures2                       // see RowCurrent
+	RowFeatures3                       // see RowCurrent
+	RowFeatures4                       // see RowCurrent
+	RowFeatures5                       // see RowCurrent
+
+	// RowCurrent are the flags that every supported release sets. Release 0.11.0 falls back to older rules for a row that lacks one.
+	RowCurrent = RowProtocol2 | RowFeatures1 | RowFeatures2 | RowFeatures3 | RowFeatures4 | RowFeatures5
 )
 
 // Row is what a node says of itself; only the node itself makes new versions of it. The

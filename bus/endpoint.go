@@ -1,6 +1,6 @@
 package bus
 
-// These kinds travel only on pub/sub connections, between nodes of FeatureLevel1. They lie above Kinds because the cluster
+// These kinds travel only on pub/sub connections. They lie above Kinds because the cluster
 // protocol never sees them.
 const (
 	KindSharedPart Kind = 128 + iota

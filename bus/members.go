@@ -1,10 +1,10 @@
 package bus
 
-// These kinds travel only on pub/sub connections, between nodes of FeatureLevel2.
+// These kinds travel only on pub/sub connections.
 const (
 	KindTicket Kind = 130 + iota
 	KindCensus
-	KindReceipt // FeatureLevel3
+	KindReceipt
 )
 
 // Ticket announces one login to the receiver's client port, or answers that announcement.
@@ -23,7 +23,7 @@ type Census struct {
 	Reply   bool
 	Reset   bool // drop the earlier counts
 	Counts  []SubscriberCount
-	// Omit and Drop are sets of topics (0.5.0). Omit has those whose counts are incomplete after an update, or in a reply those that
+	// Omit and Drop are sets of topics. Omit has those whose counts are incomplete after an update, or in a reply those that
 	// are not needed. An update first deletes the counts of Drop.
 	Omit, Drop uint64
 }
@@ -34,7 +34,7 @@ type SubscriberCount struct {
 	Channel uint64 // 0 for a pattern
 	Pattern []byte
 	Count   uint32
-	Topic   uint8 // 0.5.0
+	Topic   uint8
 }
 
 // Receipt follows the published messages for a node and says how many frames they had, or confirms that the node has handled them.

@@ -39,8 +39,7 @@ type Ping struct {
 	YouAre string
 	// Open, from a primary to the nodes of its shard, are all its slots in classic migration: whoever succeeds it goes on
 	// with them. nil tells nothing.
-	Open *OpenSlots
-	// Survey and Report are used at FeatureLevel2.
+	Open   *OpenSlots
 	Survey *Survey
 	Report *Report
 }
@@ -68,7 +67,7 @@ type Meet struct {
 	Slots   int  // slots assigned in the sender's view
 	Tok     uint64
 	YouAre  string // the address the receiver was met at
-	// ClusterName is the sender's cluster-name. Releases before 0.4.0 leave it nil.
+	// ClusterName is the sender's cluster-name.
 	ClusterName *string
 }
 
@@ -134,7 +133,7 @@ type LeaseReq struct {
 	Epoch   uint64
 	TSend   int64 // the sender's clock, echoed
 	Stat    Stat
-	// Duration is the longest lease that the sender relies on, in nanoseconds; 0 before release 0.3.0.
+	// Duration is the longest lease that the sender relies on, in nanoseconds.
 	Duration int64
 	// Floor is an offset that the sender's files reach if it restarts in the same incarnation. In
 	// strict mode this holds for every member of the in-sync set. A voter keeps the highest floor;
@@ -148,7 +147,7 @@ type LeaseAck struct {
 	Shard   ShardID
 	Epoch   uint64
 	TSend   int64
-	// Duration is how long the voter honours the lease from receipt; 0 before release 0.3.0.
+	// Duration is how long the voter honours the lease from receipt.
 	Duration int64
 	// SlotVer is the newest slot map that the voter knows. The header may name an older one.
 	SlotVer uint64
@@ -193,9 +192,9 @@ type VoteReq struct {
 	Stat    Stat
 	// Released is an epoch whose primary has given up its lease for good; 0 = none.
 	Released uint64
-	// Overdue is how long ago the candidate's copy exceeded its validity, in nanoseconds; 0 if it has not.
-	Overdue int64
-	// Surveyed says that the candidate compares the copies itself, as it does at FeatureLevel2.
+	// Unused keeps the position of a field that no supported release reads.
+	Unused int64
+	// Surveyed says that the candidate compares the copies itself, as it must in an automatic election.
 	Surveyed bool
 }
 
@@ -270,8 +269,7 @@ type SlotReg struct {
 type FreezeScope uint8
 
 const (
-	// FreezeAll stops votes and leases. Releases before 0.3.0 know no other scope.
-	FreezeAll FreezeScope = iota
+	_ FreezeScope = iota
 	// FreezeRegisters stops votes and acceptances. The voter keeps renewing leases.
 	FreezeRegisters
 	// FreezeLeases stops the renewals too, after the next configuration has been chosen.
@@ -298,8 +296,8 @@ type Frozen struct {
 	Regs     []Register
 	Slots    SlotReg
 	Weighted *WeightedSet // replaces Next in protocol 2
-	Leases   *LeaseState  // nil from a protocol 1 node
-	Renewing bool         // the voter still renews leases, so Leases is not final
+	Leases   *LeaseState
+	Renewing bool // the voter still renews leases, so Leases is not final
 }
 
 // SetAccept proposes the members of version Ver+1.
@@ -471,8 +469,7 @@ type Publish struct {
 	// Total is the length of all, At where this part begins. Total 0: Payload is all.
 	Total uint32
 	At    uint32
-	// Span is set, and Total is the largest uint32, if the channel's name or the payload is too long for the fields above. Releases
-	// before 0.3.0 discard such parts.
+	// Span is set, and Total is the largest uint32, if the channel's name or the payload is too long for the fields above.
 	Span *PublishSpan
 }
 

@@ -8,7 +8,7 @@ import (
 )
 
 // Marker names the part of a shard's history that one primary process wrote in one epoch. The primary appends it to the
-// replication stream before its first write. The zero Marker stands for data that an earlier release wrote.
+// replication stream before its first write. The zero Marker stands for data that Redis or a release before 0.4.0 wrote.
 type Marker struct {
 	Era, Epoch uint64
 	// Boot counts the primary's starts. It orders the processes of a primary that keeps its epoch across a restart.

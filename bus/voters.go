@@ -1,15 +1,15 @@
 package bus
 
-// Cluster protocol versions. Both use wire version 1: protocol 2 only appends fields.
+// The forms of a voter configuration.
 const (
-	// Protocol1 is the protocol of release 0.1.0: up to seven voters with one vote each.
+	// Protocol1 has up to seven voters with one vote each. It is the form of a new cluster's first voters, and of the state files
+	// of release 0.1.0. An ordinary voter change replaces it.
 	Protocol1 = 1
-	// Protocol2 adds weighted voters, lease transfer and handover on shutdown.
+	// Protocol2 has weighted voters.
 	Protocol2 = 2
 )
 
-// WeightedSet is a protocol 2 voter configuration. A message that carries one leaves its
-// plain member list empty, so a protocol 1 node ignores it instead of miscounting quorums.
+// WeightedSet is a protocol 2 voter configuration. A message that carries one leaves its plain member list empty.
 type WeightedSet struct {
 	_struct bool     `codec:",toarray"`
 	Voters  []NodeID // sorted

@@ -58,9 +58,6 @@ type Config struct {
 	Seeded bool
 	// ClusterName must be equal on two nodes for one to join the other.
 	ClusterName string
-	// ColdGrace is how long a member of the last in-sync set must be silent before a cold
-	// start of a shard may go on without it, in async mode below bus.FeatureLevel2. Default 10 T.
-	ColdGrace Mono
 	// MeshLimit is the number of nodes up to which everyone pings everyone. Default 64.
 	MeshLimit int
 	// HandoverTimeout is cluster-manual-failover-timeout. Default 5 s.
@@ -73,10 +70,7 @@ type Config struct {
 	// AsyncSaves says that the driver keeps stepping during a save and reports its end with InPersisted.
 	AsyncSaves bool
 
-	// Ablate switches protecting rules off, one bit a rule. Only tests and the simulator set
-	// it: each rule has a test that sees a checker bite without it.
-	Ablate Ablation
-	// Omit is Ablate for the rules of type Rule.
+	// Omit switches protocol rules off. Only tests and the simulator set it: each rule has a test that fails without it.
 	Omit Rule
 }
 
@@ -86,57 +80,6 @@ func DefaultConfig() Config {
 		NodeTimeout: 15 * Second, DriftPPM: 10000, FullCoverage: true, ReplicaMigration: true,
 		MigrationBarrier: 1, MaxDataAge: 160 * Second, AutoVoters: true, MeshLimit: 64,
 	}
-}
-
-// Ablation is a set of rules that are switched off.
-type Ablation uint32
-
-const (
-	AblateAnyReplica          Ablation = 1 << iota // R4: a winner need not be in the record's set
-	AblateNoIncarnation                            // H5: node id alone is a member
-	AblateAnyOffset                                // H4: voters do not compare offsets and histories
-	AblateFirstRecord                              // R4: base = first vote's record instead of the highest
-	AblateNoFence                                  // R4: the candidate does not fence itself
-	AblateNoLeaseWait                              // R9: voters do not wait out leases
-	AblateNoLeaseCheck                             // R9: the primary serves without a lease
-	AblateLeaseFromReceipt                         // R9: lease counted from the ack's receipt
-	AblateNoQuarantine                             // R8: a voter votes right after its start
-	AblateNoPromiseSave                            // R8: promises are not durable
-	AblateNoRecordSave                             // R8: accepted records are not durable
-	AblateVoterAcceptsOld                          // R8: a voter accepts records of older epochs
-	AblateNoFreeze                                 // R11: a voter goes on answering while frozen
-	AblateNoCopy                                   // R11: INSTALL carries no state
-	AblateNoVersion                                // R11: versions of the voter set are not compared
-	AblateInstallNoQuarantine                      // R11: a member votes right after its INSTALL
-	AblateNoClusterID                              // H17: messages of other clusters are listened to
-	AblateNoBan                                    // S33: a forgotten node may come back at once
-	AblateNoSlotBallot                             // slot map changes skip the promise check
-	AblateNoLives                                  // nobody hears from others of a node's newest life (life.go)
-	AblateFoundAnew                                // a founder proposes anew, whatever the owners are locked to (form.go)
-	AblateRecallAlone                              // a voter that has forgotten asks nobody what was decided (life.go)
-	AblateShrinkEarly                              // strict, R2: who is to leave the set is required no more at once
-	AblateExpandBehind                             // strict, R3: who enters the set need not have everything
-	AblateColdSilence                              // strict, R4: silence ends a member's right, as in async mode
-	AblateKeepDiscarded                            // strict, R10: who has given its data up is the same member
-	AblateStaticVoters                             // the node supports only protocol 1, in which votes do not follow promotions
-	AblateStaleWins                                // a restarted node's data does not count against a replica's (legacy.go)
-	AblateNoSlotFence                              // a fence is answered without a decision of the voters (handoff.go)
-	ablationEnd
-)
-
-var ablationNames = []string{
-	"any-replica", "no-incarnation", "any-offset", "first-record", "no-fence", "nolease-wait", "no-lease-check",
-	"lease-from-receipt", "noquarantine", "nofsync-promise", "nofsync-record", "voter-accepts-old", "no-freeze",
-	"no-copy", "no-version", "install-noquarantine", "no-cluster-id", "no-ban", "no-slot-ballot", "no-lives", "found-anew", "recall-alone",
-	"shrink-early", "expand-behind", "cold-silence", "keep-discarded", "static-voters", "stale-wins", "no-slot-fence",
-}
-
-// Ablations lists every rule that can be switched off, by name.
-func Ablations() (names []string, bits []Ablation) {
-	for i, n := range ablationNames {
-		names, bits = append(names, n), append(bits, 1<<i)
-	}
-	return names, bits
 }
 
 // Boot is what a start begins with.
@@ -514,6 +457,8 @@ const (
 	EvSharedTimeout
 	// EvInSyncRemoval reports that this primary has proposed to remove a replica from the in-sync set.
 	EvInSyncRemoval
+	// EvOutdated reports that this node ignores a member with an outdated release.
+	EvOutdated
 )
 
 var eventNames = [...]string{
@@ -521,7 +466,7 @@ var eventNames = [...]string{
 	"cluster-id", "voter-set", "formation", "election-started", "election-won", "election-lost", "vote-granted",
 	"vote-refused", "lease-lost", "lease-held", "role", "record", "slot-map", "slots-lost", "epoch", "handover",
 	"replica-migrated", "reset", "dropped", "refusal", "twin", "stuck", "era", "mixed", "restore", "forfeit", "shared-timeout",
-	"in-sync-removal",
+	"in-sync-removal", "outdated",
 }
 
 func (k EventKind) String() string { return eventNames[k] }

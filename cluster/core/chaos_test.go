@@ -89,9 +89,9 @@ func (c *chaos) watch(x *tnode) {
 	}
 }
 
-func runChaos(t testing.TB, seed uint64, d Mono, ablate Ablation) *chaos {
+func runChaos(t testing.TB, seed uint64, d Mono, ablate Rule) *chaos {
 	n := newNet(t, 0, Second)
-	n.cfg.Ablate = ablate
+	n.cfg.Omit = ablate
 	n.seed = seed * 1000
 	c := &chaos{n: n, r: rng{seed}, recs: map[string]string{}, maps: map[uint64]string{}, regs: map[regKey]bus.Register{}, sets: map[uint64]string{},
 		seen: map[*Machine][3]uint64{}}

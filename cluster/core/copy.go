@@ -21,13 +21,12 @@ type localData struct {
 
 // copyStatus is what this process has observed about the copy. It is volatile.
 type copyStatus struct {
-	fedAt    Mono   // when the primary's stream last arrived, or this node was last not a replica
-	synced   bool   // this process has replicated or led its shard, and needs no full sync
-	outlived bool   // a voter saw the primary serve after this copy became older than MaxDataAge
-	tooOld   bool   // the age of the copy kept this node from standing at the last check
-	resumed  bool   // see bus.StatResumed
-	ledIn    uint64 // Boot.LedIn
-	lastFed  lastFed
+	fedAt   Mono   // when the primary's stream last arrived, or this node was last not a replica
+	synced  bool   // this process has replicated or led its shard, and needs no full sync
+	tooOld  bool   // the age of the copy kept this node from standing at the last check
+	resumed bool   // see bus.StatResumed
+	ledIn   uint64 // Boot.LedIn
+	lastFed lastFed
 	// syncingAt is when this replica last received a full sync, or when the process started. It is 0 after the stream has arrived.
 	syncingAt Mono
 	move      lastMove
@@ -100,7 +99,7 @@ func (d *localData) update(report Local, leased bool) {
 	// LinkUp stays true for a while after the primary becomes unreachable, so also require progress or a responsive
 	// primary.
 	if !replica || (old.LinkUp || streamed) && (old.Offset != now.Offset || d.members.responsive(d.chosen.myPrimary())) {
-		d.fedAt, d.outlived = d.now, false
+		d.fedAt = d.now
 	}
 	d.synced = (d.synced || streamed || leased) && !d.rules.copyBeingReplaced(&now)
 	d.resumed = d.resumed && !streamed

@@ -87,15 +87,6 @@ func TestSlotMapDiffAndSpans(t *testing.T) {
 	}
 }
 
-func TestHistoryRanks(t *testing.T) {
-	lease := &bus.Stat{ReplID: nid(3), ReplID2: nid(2), Second: 100}
-	require.Equal(t, 2, historyRank(&bus.Stat{ReplID: nid(3), Offset: 500}, lease))
-	require.Equal(t, 1, historyRank(&bus.Stat{ReplID: nid(2), Offset: 100}, lease))
-	require.Equal(t, 0, historyRank(&bus.Stat{ReplID: nid(2), Offset: 101}, lease))
-	require.Equal(t, 0, historyRank(&bus.Stat{ReplID: nid(1)}, lease))
-	require.Equal(t, 2, historyRank(&bus.Stat{ReplID: nid(1)}, &bus.Stat{}))
-}
-
 // The vote decision, refusal by refusal.
 func TestJudgeVote(t *testing.T) {
 	n := newNet(t, 6, 2*Second)
@@ -104,7 +95,7 @@ func TestJudgeVote(t *testing.T) {
 	shard := n.nodes[0].m.me.row.Shard
 	p := m.members.find(n.nodes[3].id)
 	req := func(reason bus.VoteReason) *bus.VoteReq {
-		return &bus.VoteReq{Shard: shard, Epoch: 50, Cand: bus.NewMember(p.row.ID, 1), Reason: reason, Stat: p.stat}
+		return &bus.VoteReq{Shard: shard, Epoch: 50, Cand: bus.NewMember(p.row.ID, 1), Reason: reason, Stat: p.stat, Surveyed: automatic(reason)}
 	}
 	r := m.voter.register(shard)
 	require.Equal(t, leaseRuns, m.voter.judgeVote(p, r, req(bus.VoteSilence)).why)
@@ -114,165 +105,9 @@ func TestJudgeVote(t *testing.T) {
 	require.Equal(t, voterRestarted, m.voter.judgeVote(p, r, req(bus.VoteHandover)).why)
 	r.quarantineUntil = 0
 	require.Equal(t, shardHasRecord, m.voter.judgeVote(p, r, req(bus.VoteNewShard)).why)
-	require.Nil(t, m.voter.judgeVote(p, r, req(bus.VoteCold)), "a member")
-	cold := req(bus.VoteCold)
-	cold.Cand.Inc++
-	require.Equal(t, memberMayReturn, m.voter.judgeVote(p, r, cold).why)
-	r.leaseStat.Offset, r.leaseStat.Flags = 100, 0
-	b := req(bus.VoteSilence)
-	b.Stat.Flags = bus.StatEmpty
-	require.Equal(t, candidateEmpty, m.voter.judgeVote(p, r, b).why)
-	sib := m.members.find(n.nodes[4].id)
-	sib.row.Shard, sib.stat.Shard, sib.stat.Offset = shard, shard, 10
-	sib.stat.ReplID = p.stat.ReplID
-	r.Rec.ISR = append(r.Rec.ISR, bus.NewMember(sib.row.ID, sib.statInc))
-	no := m.voter.judgeVote(p, r, req(bus.VoteSilence))
-	require.Equal(t, betterSibling, no.why)
-	require.Equal(t, int64(10), no.num)
+	require.Nil(t, m.voter.judgeVote(p, r, req(bus.VoteCold)))
 	require.Nil(t, m.voter.judgeVote(p, r, req(bus.VoteForce)))
 	require.Nil(t, m.voter.judgeVote(p, r, req(bus.VoteTakeover)))
-}
-
-// Whom a voter prefers hears of it, with the record that has it as a member: it may know an older one
-// only, and would never stand. What a voter has told it of is enough to stand by, also for a shard
-// of which no record is known.
-func TestABetterSiblingIsTold(t *testing.T) {
-	n := newNet(t, 6, 2*Second).legacy()
-	n.create(3, 1)
-	n.run(Second)
-	voter, cand, better := n.nodes[1], n.nodes[3], n.nodes[4]
-	shard := n.nodes[0].m.me.row.Shard
-	q := voter.m.members.find(better.id)
-	q.row.Shard, q.stat.Shard, q.stat.Offset, q.stat.ReplID = shard, shard, 10, voter.m.members.find(cand.id).stat.ReplID
-	r := voter.m.voter.register(shard)
-	r.Rec.Seq++
-	r.Rec.ISR = append(r.Rec.ISR, bus.NewMember(better.id, q.statInc))
-	r.leaseUntil = 0
-	e := voter.m.Step(n.now, Input{Kind: InMsg, From: cand.id, Msg: &bus.Msg{Header: cand.m.header(cand.m.voterVer),
-		Body: &bus.VoteReq{Shard: shard, Epoch: 50, Cand: cand.m.member(), Stat: voter.m.members.find(cand.id).stat}}})
-	var told *bus.Msg
-	for _, x := range e.Send {
-		if b, ok := x.Msg.Body.(*bus.Nack); ok && x.To == better.id && b.Why == "you-are-better" {
-			told = x.Msg
-		}
-	}
-	require.NotNil(t, told)
-
-	better.m.me.row.Shard, better.m.me.row.Primary = shard, n.nodes[0].id
-	i := slices.IndexFunc(better.m.recs, func(x bus.Rec) bool { return x.Shard == shard })
-	for _, known := range []bool{true, false} {
-		name := "by an older record"
-		if !known {
-			name = "by none"
-			better.m.recs = slices.Delete(better.m.recs, i, i+1)
-		}
-		better.m.leader.hints.newest = bus.Rec{}
-		old := better.m.rec(shard)
-		_, no := better.m.leader.candidacy(old)
-		require.NotEmpty(t, no, name)
-		better.m.members.find(n.nodes[0].id).heardAt = 0
-		better.m.now += 3 * Second
-		better.m.onVoterAnswer(better.m.members.find(voter.id), told)
-		reason, no := better.m.leader.candidacy(old)
-		require.Empty(t, no, name)
-		require.Equal(t, bus.VoteSilence, reason, name)
-		next, loss := better.m.leader.recordToPropose(old)
-		require.Equal(t, known, loss.code == notInSet, "%s: not a member by what the votes say, unless they know nothing", name)
-		require.Equal(t, known, next == nil, name)
-	}
-}
-
-// A member by a record that only a minority of the voters holds: a voter without that record judges it
-// as a cold start, and when its own votes pass the record over it has no right by it any more.
-func TestARecordThatWasPassedOver(t *testing.T) {
-	n := newNet(t, 6, 2*Second).legacy()
-	n.create(3, 1)
-	n.run(Second)
-	n.pin(0, 1, 2)
-	voter, x := n.nodes[1].m, n.nodes[3]
-	m, shard := x.m, n.nodes[0].m.me.row.Shard
-	r, p := voter.voter.register(shard), voter.members.find(x.id)
-	r.leaseUntil, r.leaseStat.Offset, r.leaseStat.Flags = 0, 100, 0
-	reborn := m.member()
-	reborn.Inc++
-	req := &bus.VoteReq{Shard: shard, Epoch: 50, Cand: reborn, Stat: bus.Stat{Shard: shard, Flags: bus.StatEmpty}}
-	require.Equal(t, candidateEmpty, voter.voter.judgeVote(p, r, req).why)
-	p.statInc++
-	voter.members.find(n.nodes[0].id).statInc++
-	require.Nil(t, voter.voter.judgeVote(p, r, req), "nobody of the last set is left")
-
-	base := bus.Rec{Shard: shard, Epoch: 21, Primary: bus.NewMember(n.nodes[0].id, 1), ISR: []bus.Member{bus.NewMember(n.nodes[0].id, 1)}}
-	rare := bus.Rec{Shard: shard, Epoch: 28, Primary: m.member(), ISR: []bus.Member{m.member()}}
-	m.recs[slices.IndexFunc(m.recs, func(x bus.Rec) bool { return x.Shard == shard })] = base
-	m.members.find(n.nodes[0].id).statInc = 2
-	m.leader.hints.newest = rare
-	reason, no := m.leader.candidacy(m.rec(shard))
-	require.Empty(t, no)
-	require.Equal(t, bus.VoteSilence, reason)
-	m.seeEpoch(rare.Epoch)
-	m.leader.startRound(m.rec(shard), reason)
-	for i, v := range m.voters {
-		rec := base
-		if i == 0 {
-			rec = rare
-		}
-		m.leader.election.votes[i] = nil
-		if v != m.self {
-			m.onVoterAnswer(m.members.find(v), &bus.Msg{Header: voter.header(voter.voterVer), Body: &bus.VoteAck{Shard: shard, Epoch: m.leader.election.epoch, Rec: rec}})
-		}
-		if i == 1 { // the first two say no more than that it may have been chosen
-			m.leader.election.phase, m.leader.proposal.rec = voting, nil
-		}
-	}
-	require.Equal(t, idle, m.leader.election.phase)
-	m.leader.noteHint(&rare)
-	reason, no = m.leader.candidacy(m.rec(shard))
-	require.Empty(t, no)
-	require.Equal(t, bus.VoteCold, reason)
-}
-
-// memberless is a cluster, the replica of a shard whose members have all been started anew without proof of their data, and the shard's record.
-func memberless(t *testing.T) (n *net, m *Machine, rec *bus.Rec) {
-	n = newNet(t, 6, 2*Second).legacy()
-	n.create(3, 1)
-	n.run(Second)
-	m = n.nodes[3].m
-	m.inc++
-	rec = m.rec(m.me.row.Shard)
-	m.members.find(rec.Primary.ID).statInc++
-	return n, m, rec
-}
-
-// The same when the voter that told of the record is not among those whose votes come first: none of them has it, so it was never chosen.
-func TestARecordOfNoVote(t *testing.T) {
-	n, m, rec := memberless(t)
-	rare := *rec
-	rare.Seq, rare.ISR = rec.Seq+1, []bus.Member{m.member()}
-	m.leader.noteHint(&rare)
-	for _, want := range []bus.VoteReason{bus.VoteSilence, bus.VoteCold} {
-		reason, no := m.leader.candidacy(rec)
-		require.Empty(t, no)
-		require.Equal(t, want, reason)
-		m.leader.startRound(rec, reason)
-		for _, v := range m.voters[1:] {
-			m.onVoterAnswer(m.members.find(v), &bus.Msg{Header: n.nodes[1].m.header(n.nodes[1].m.voterVer), Body: &bus.VoteAck{Shard: rec.Shard, Epoch: m.leader.election.epoch, Rec: *rec}})
-		}
-	}
-	require.Equal(t, accepting, m.leader.election.phase)
-}
-
-// A record that may never have been chosen has another node as a member. Whoever might start cold by the record that was decided
-// stands all the same: that other one may have passed it over already.
-func TestAnothersRecordIsNotWaitedFor(t *testing.T) {
-	n, m, rec := memberless(t)
-	rare := *rec
-	rare.Seq, rare.ISR = rec.Seq+1, []bus.Member{bus.NewMember(n.nodes[4].id, 1)}
-	m.leader.noteHint(&rare)
-	reason, no := m.leader.candidacy(rec)
-	require.Empty(t, no)
-	require.Equal(t, bus.VoteCold, reason)
-	_, loss := m.leader.recordToPropose(&rare)
-	require.NotEmpty(t, loss, "unless the votes say that it counts")
 }
 
 // A replica that had copied nothing when its primary's process ended is a member, and the primary, back without proof of its data, is
@@ -314,7 +149,7 @@ func TestALostVoteIsGivenAgain(t *testing.T) {
 		h := cand.m.header(cand.m.voterVer)
 		h.Boot = life
 		e := voter.m.Step(n.now, Input{Kind: InMsg, From: cand.id, Msg: &bus.Msg{Header: h,
-			Body: &bus.VoteReq{Shard: shard, Epoch: 50, Cand: cand.m.member(), Stat: voter.m.members.find(cand.id).stat}}})
+			Body: &bus.VoteReq{Shard: shard, Epoch: 50, Cand: cand.m.member(), Surveyed: true}}})
 		for _, x := range e.Send {
 			if x.To == cand.id {
 				return x.Msg.Kind()
@@ -384,74 +219,6 @@ func FuzzStep(f *testing.F) {
 			require.NoError(t, m.Check())
 		}
 	})
-}
-
-// A voter that knows the candidate for a member has nothing against its cold start: the record
-// by which it lacks proof is another voter's. Before, candidate and voter waited for "the
-// member that is here", the candidate itself, for ever.
-func TestColdStartOfAMember(t *testing.T) {
-	shard := nid(9)
-	cand, other := bus.NewMember(nid(1), 1), bus.NewMember(nid(2), 1)
-	newMachine := func(isr ...bus.Member) (*Machine, *shardRegister) {
-		m, _ := New(DefaultConfig(), Boot{Local: Local{}}, Second)
-		m.learn(&bus.Row{ID: cand.ID, Ver: 1, Inc: 1, Shard: shard}, true)
-		m.learn(&bus.Row{ID: other.ID, Ver: 1, Inc: 1, Shard: shard}, true)
-		for _, id := range []bus.NodeID{cand.ID, other.ID} {
-			p := m.members.find(id)
-			p.statInc, p.heardAt, p.statAt = 1, m.now, m.now
-		}
-		r := m.voter.register(shard)
-		r.Rec = bus.Rec{Shard: shard, Epoch: 3, Primary: isr[0], ISR: isr}
-		return m, r
-	}
-	req := &bus.VoteReq{Shard: shard, Epoch: 9, Cand: cand, Reason: bus.VoteCold, Stat: bus.Stat{Offset: 7}}
-
-	m, r := newMachine(cand, other)
-	require.Nil(t, m.voter.judgeCold(r, req), "the candidate is the member that is here")
-	m, r = newMachine(other)
-	no := m.voter.judgeCold(r, req)
-	require.NotNil(t, no)
-	require.Equal(t, memberMayReturn, no.why)
-
-	// and what it proposes says so: no force when the record that counts has it as a member
-	m, _ = newMachine(other)
-	m.leader.election.reason, m.leader.election.epoch = bus.VoteCold, 9
-	next, refusal := m.leader.recordToPropose(&bus.Rec{Shard: m.me.row.Shard, Epoch: 3, Primary: other, ISR: []bus.Member{other, m.member(), cand}})
-	require.Empty(t, refusal)
-	require.False(t, next.Forced)
-	require.Len(t, next.ISR, 2, "cand stays, the old primary goes")
-	_, refusal = m.leader.recordToPropose(&bus.Rec{Shard: m.me.row.Shard, Epoch: 3, Primary: other, ISR: []bus.Member{other}})
-	require.Equal(t, memberMayReturn, refusal.code)
-}
-
-func TestColdStartWithoutPositionsPrefersTheLastPrimary(t *testing.T) {
-	shard, primary, replica := nid(9), nid(1), nid(2)
-	refusal := func(cand bus.NodeID, stats map[bus.NodeID]bus.Stat) *voteRefusal {
-		m, _ := New(DefaultConfig(), Boot{Local: Local{}}, Second)
-		for id, stat := range stats {
-			m.learn(&bus.Row{ID: id, Ver: 1, Inc: 2, Shard: shard}, true)
-			p := m.members.find(id)
-			stat.Shard = shard
-			p.stat, p.statInc, p.heardAt, p.statAt = stat, 2, m.now, m.now
-		}
-		r := m.voter.register(shard)
-		r.Rec = bus.Rec{Shard: shard, Epoch: 3, Primary: bus.NewMember(primary, 1), ISR: []bus.Member{bus.NewMember(primary, 1), bus.NewMember(replica, 1)}}
-		return m.voter.judgeCold(r, &bus.VoteReq{Shard: shard, Epoch: 9, Cand: bus.NewMember(cand, 2), Reason: bus.VoteCold, Stat: stats[cand]})
-	}
-	for name, c := range map[string]struct {
-		primary, replica bus.Stat
-		winner, loser    bus.NodeID
-	}{
-		"neither has a position":     {winner: primary, loser: replica},
-		"the primary lost its files": {primary: bus.Stat{Flags: bus.StatEmpty}, winner: replica, loser: primary},
-		"the replica has a position": {replica: bus.Stat{Offset: 7}, winner: replica, loser: primary},
-	} {
-		stats := map[bus.NodeID]bus.Stat{primary: c.primary, replica: c.replica}
-		require.Nil(t, refusal(c.winner, stats), name)
-		no := refusal(c.loser, stats)
-		require.NotNil(t, no, name)
-		require.Equal(t, c.winner, no.better.row.ID, name)
-	}
 }
 
 // A primary that dies before its replica is in the shard's record, as right after redis-cli --cluster create, is replaced as fast as any,
@@ -695,23 +462,6 @@ func TestAnOldStateFileIsNoticed(t *testing.T) {
 			})
 		})
 	}
-}
-
-// A replica that is empty because everything was deleted may lead; one that lost its data may not.
-func TestEmptyCandidates(t *testing.T) {
-	n := newNet(t, 6, 2*Second)
-	n.create(3, 1)
-	n.run(Second)
-	m := n.nodes[1].m
-	r := m.voter.register(n.nodes[0].m.me.row.Shard)
-	r.leaseStat = bus.Stat{ReplID: bus.NodeID{7}, Offset: 50}
-	req := func(id bus.ReplID, offset int64) *bus.VoteReq {
-		return &bus.VoteReq{Shard: r.Shard, Epoch: 99, Cand: bus.NewMember(n.nodes[3].id, 1),
-			Stat: bus.Stat{Shard: r.Shard, ReplID: id, Offset: offset, Flags: bus.StatEmpty}}
-	}
-	require.Nil(t, m.voter.judgeOffset(r, req(bus.NodeID{7}, 60)))
-	require.Equal(t, candidateEmpty, m.voter.judgeOffset(r, req(bus.NodeID{7}, 40)).why)
-	require.Equal(t, candidateEmpty, m.voter.judgeOffset(r, req(bus.NodeID{8}, 60)).why)
 }
 
 // A primary that is started anew with all its data leads on in the same epoch. What it had proposed before may have been accepted: it

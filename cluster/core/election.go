@@ -39,7 +39,6 @@ type election struct {
 	begun  Mono // start of the phase
 	sentAt Mono // last time that the requests were sent
 
-	surveyed     bool // the round follows failover.go, not legacy.go
 	confirmation confirmation
 
 	// By voter index.
@@ -67,9 +66,8 @@ const (
 	noObstacle   obstacle = iota
 	notNeeded             // the shard has a working primary, or needs no record
 	unfit                 // this node is damaged, loading, stalled or leaving, or must not fail over
-	copyTooOld            // the copy may lack so much that only an operator should promote it
+	copyTooOld            // only an operator can decide whether this restored copy should serve
 	restoreWaits          // a restore needs a handover, or cannot succeed
-	notEligible           // an in-sync member or a better copy comes first
 	awaitsCopy            // the survey has not shown that this node may win
 )
 
@@ -96,17 +94,10 @@ func (l *leader) candidacy(rec *bus.Rec) (bus.VoteReason, obstacle) {
 		return 0, notNeeded // with a higher fence, this node leads again only after an election
 	case l.data.restoring():
 		return l.restoreCandidacy(newest)
-	case l.members.ordersCopies():
-		if rec.Primary.ID != l.self && l.primaryWorks(rec) {
-			return 0, notNeeded
-		}
-		return l.failoverCandidacy()
-	case l.cfg.NoFailover && rec.Primary.ID != l.self && !(rec.IsZero() && l.newShard):
-		return 0, unfit
-	case rec.Primary.ID != l.self && newest.Primary.ID == rec.Primary.ID && l.primaryWorks(rec):
+	case rec.Primary.ID != l.self && l.primaryWorks(rec):
 		return 0, notNeeded
 	}
-	return l.legacyCandidacy(rec, newest)
+	return l.failoverCandidacy()
 }
 
 // forceCanWin reports whether CLUSTER FAILOVER FORCE can make this node the successor of base. If it cannot, the node must not request
@@ -162,15 +153,14 @@ const loadGrace = 250 * Millisecond
 // unleasedTooLong reports whether the primary p has been without a lease for long enough to be replaced. It may be loading its
 // files or cut off from the voters. A replica that has not replicated from it gives it a whole node timeout.
 func (l *leader) unleasedTooLong(p *peer) bool {
-	ordered := l.members.ordersCopies()
-	if !l.rules.reportsNoLease(p) || !l.data.synced && !ordered {
+	if !l.rules.reportsNoLease(p) {
 		return false
 	}
 	grace, c := l.t()/2, l.copies.copyOf(p)
 	switch {
-	case !l.data.synced, !ordered && l.data.report.Offset < c.stat.Offset:
+	case !l.data.synced:
 		grace = l.t()
-	case ordered && c.is(bus.StatLoading) && l.now-p.leasedAt >= l.t():
+	case c.is(bus.StatLoading) && l.now-p.leasedAt >= l.t():
 		return true // a primary that restarts must not delay the failover longer than a dead one
 	case c.is(bus.StatPositioned):
 		grace = min(grace, loadGrace)
@@ -191,7 +181,7 @@ func (l *leader) campaign(rec *bus.Rec) {
 		l.considerStanding(rec)
 	case voting:
 		l.resendVoteRequests(rec)
-		if e.surveyed {
+		if automatic(e.reason) {
 			l.confirm(rec)
 		}
 		if e.phase == voting && l.now-e.begun >= l.roundTimeout() {
@@ -240,9 +230,6 @@ func (l *leader) considerStanding(rec *bus.Rec) {
 	}
 	if e.startAt == 0 {
 		e.startAt = l.now
-		if automatic(reason) {
-			e.startAt += l.rank(rec) * clamp(l.t()/50, 5*Millisecond, 100*Millisecond)
-		}
 	}
 	if l.now >= e.startAt {
 		l.startRound(rec, reason)
@@ -270,7 +257,7 @@ func (l *leader) startRound(rec *bus.Rec, reason bus.VoteReason) {
 	e, voters := &l.election, l.chosen.voters
 	e.phase, e.reason, e.epoch = voting, reason, max(l.epoch, l.fence, rec.Epoch)+1
 	e.opened, e.begun, e.sentAt = l.now, l.now, l.now
-	e.surveyed, e.confirmation = automatic(reason) && l.members.ordersCopies(), confirmation{}
+	e.confirmation = confirmation{}
 	e.votes, e.waits, e.nacks = make([]*bus.VoteAck, len(voters)), make([]Mono, len(voters)), make([]bool, len(voters))
 	l.out.save("self") // the fence is durable by the time the votes arrive (R4)
 	l.out.emit(electionStartedEvent(l.self, e.epoch, reason, l.data.report.Offset, rec))
@@ -305,8 +292,7 @@ func (l *leader) requestVote(voter bus.NodeID, rec *bus.Rec) {
 	if voter == l.self && !l.chosen.isQuorum(func(i int) bool { return e.votes[i] != nil || l.chosen.voters[i] == l.self }) {
 		return
 	}
-	b := &bus.VoteReq{Shard: l.shard(), Epoch: e.epoch, Cand: l.member(), Reason: e.reason, Stat: l.stat(),
-		Surveyed: e.surveyed, Overdue: int64(l.copies.overdue(l.newestRecord(rec)))}
+	b := &bus.VoteReq{Shard: l.shard(), Epoch: e.epoch, Cand: l.member(), Reason: e.reason, Stat: l.stat(), Surveyed: automatic(e.reason)}
 	switch {
 	case l.hand.at(handReplica, bus.HandoverGo):
 		b.Released = l.hand.epoch
@@ -365,13 +351,9 @@ func (l *leader) onVoteWait(i int, b *bus.VoteWait, rec *bus.Rec) leaderResult {
 	}
 	l.election.waits[i] = l.now + wait
 	if l.roundIsLost() {
-		l.loseRound(lostByRule(why), l.timeToQuorum()+l.rank(rec)*clamp(l.t()/200, Millisecond, 20*Millisecond))
+		l.loseRound(lostByRule(why), l.timeToQuorum())
 	}
-	switch {
-	case why == dataTooOld:
-		l.data.outlived = true
-		l.loseRound(lostByRule(why), l.retryEvery())
-	case why == rolledBack && l.data.resumed && l.data.report.Offset < b.Offset:
+	if why == rolledBack && l.data.resumed && l.data.report.Offset < b.Offset {
 		return leaderResult{forfeit: "the data files hold less than this node has acknowledged"}
 	}
 	return leaderResult{}
@@ -401,7 +383,7 @@ func (l *leader) onVoteAck(i int, b *bus.VoteAck, rec *bus.Rec) {
 		l.requestVote(l.self, rec)
 		return
 	}
-	if e.surveyed {
+	if automatic(e.reason) {
 		return // see confirm
 	}
 	base := l.rules.baseRecord(e.votes, l.chosen.voterConfig, rec)
@@ -453,7 +435,8 @@ func (l *leader) concede(rec, base *bus.Rec, loss electionLoss) {
 	}
 }
 
-// recordToPropose returns the record that succeeds base with this node as the primary, or nil and the reason why there is none.
+// recordToPropose returns the record that succeeds base with this node as the primary, or nil and the reason why there is none. It
+// serves the elections that are not automatic.
 func (l *leader) recordToPropose(base *bus.Rec) (*bus.Rec, electionLoss) {
 	e, me := &l.election, l.member()
 	handover := e.reason == bus.VoteHandover
@@ -473,14 +456,6 @@ func (l *leader) recordToPropose(base *bus.Rec) (*bus.Rec, electionLoss) {
 		if alone && l.order.until <= l.now && l.copies.restorePathOver(base) != restoreByTakeover {
 			return nil, lostBecause("another primary may have accepted writes since the shutdown")
 		}
-	case bus.VoteCold:
-		alone = !inSync
-		if alone { // a member of the base needs no cold start
-			if why := l.copies.coldStartBlocked(base); why != "" {
-				return nil, lostByRule(why)
-			}
-		}
-		next.Forced = alone || base.Forced
 	default:
 		if neverLed := base.IsZero() && l.chosen.myRec().IsZero(); !inSync && !neverLed {
 			return nil, lostOutsideSet(base, l.inc)

@@ -54,7 +54,7 @@ func (c *changer) announceEra(order string) *bus.Install {
 			set = append(set, p.row.ID)
 		}
 	}
-	config := c.plan.configFor(set[:len(set)-1+len(set)%2]) // an odd number; the policy adjusts it afterwards
+	config := equalWeights(set[:len(set)-1+len(set)%2]) // an odd number; the policy adjusts it afterwards
 	c.out.event(EvEra, bus.NodeID{}, 0, "%s is proceeding WITHOUT A MAJORITY OF THE VOTERS (missing: %s); new voters: %s. "+
 		"If the missing voters are partitioned rather than down, both sides now accept writes, and theirs will be lost when they reconnect",
 		order, shorts(c.members.missingVoters()), shorts(config.voters))

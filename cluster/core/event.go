@@ -19,10 +19,10 @@ const (
 	slotsUndecided      RefusalCode = "slots-may-have-left"
 	failoverForced      RefusalCode = "forced-failover"
 	shardHasRecord      RefusalCode = "shard-has-a-record"
-	candidateEmpty      RefusalCode = "candidate-is-empty"
+	notSurveyed         RefusalCode = "candidate-did-not-survey"
+	releaseOutdated     RefusalCode = "release-is-outdated"
 	betterSibling       RefusalCode = "better-sibling"
 	memberLoading       RefusalCode = "a-member-is-loading"
-	memberAvailable     RefusalCode = "a-member-is-here"
 	memberMayReturn     RefusalCode = "a-member-may-return"
 	primaryRestored     RefusalCode = "primary-was-restored"
 	damagedHoldsMore    RefusalCode = "damaged-primary-holds-more"
@@ -41,10 +41,10 @@ var refusalTexts = map[RefusalCode]struct{ text, number string }{
 	slotsUndecided:      {"a slot reassignment is undecided", "slot map version %d"},
 	failoverForced:      {"a forced failover is in progress", "epoch %d"},
 	shardHasRecord:      {"the shard has already elected a primary", "epoch %d"},
-	candidateEmpty:      {"the candidate has no data", "the primary reached offset %d"},
+	notSurveyed:         {"the candidate has not compared the copies; forget the members that run an old release", ""},
+	releaseOutdated:     {"the primary has held a lease since it agreed to the handover", "epoch %d"},
 	betterSibling:       {"another replica has newer data", "offset %d"},
 	memberLoading:       {"an in-sync node is still loading", "offset %d"},
-	memberAvailable:     {"an in-sync node is available", "epoch %d"},
 	memberMayReturn:     {"waiting for an in-sync node to return", "epoch %d"},
 	primaryRestored:     {"the primary's data files were replaced for a restore", ""},
 	damagedHoldsMore:    {"the primary's damaged files hold newer data", "offset %d"},

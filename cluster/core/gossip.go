@@ -349,9 +349,6 @@ func (m *Machine) learnVoters(ver uint64, config voterConfig) {
 		m.enterEra(ver)
 	}
 	m.voterVer, m.joining = ver, false
-	if config.weighted() && !m.weighted() && (m.me.row.Zone != "" || m.me.row.Client != nil) {
-		m.follow(func(*bus.Row) {}) // protocol 1 nodes have relayed the row without these fields
-	}
 	previous := m.voterConfig
 	m.voterConfig = config
 	m.change.votersChanged(previous, first)

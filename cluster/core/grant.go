@@ -20,7 +20,7 @@ type leaseGrants struct {
 type leaseRequest struct {
 	epoch    uint64
 	sentAt   int64
-	duration Mono // 0 if the primary does not say
+	duration Mono
 	stat     *bus.Stat
 }
 
@@ -73,10 +73,6 @@ func (v *voter) onLeaseReq(p *peer, b *bus.LeaseReq, inc uint64) {
 		r.floor = 0
 	}
 	ack := &bus.LeaseAck{Shard: b.Shard, Epoch: b.Epoch, TSend: b.TSend, Duration: int64(granted), SlotVer: v.chosen.slots.ver}
-	if b.Duration == 0 { // an older release reads the slot map's version from the header
-		v.answer(p, ack)
-		return
-	}
 	v.out.sendUrgent(p.row.ID, ack, v.ver, r.savedBy)
 }
 
@@ -104,10 +100,7 @@ func (v *voter) belowFloor(r *shardRegister, p *peer, s *bus.Stat) bool {
 // longest time that p relies on. A request that arrives out of order never shortens the lease. Its description of the data
 // is outdated, and could let an election give up a primary that is no longer empty or a cache.
 func (v *voter) grant(r *shardRegister, p *peer, req leaseRequest) Mono {
-	granted := v.t()
-	if req.duration > 0 {
-		granted = min(granted, req.duration)
-	}
+	granted := min(v.t(), req.duration)
 	until, earlier := v.now+granted, max(r.leaseUntil, r.quarantineUntil)
 	if reordered := r.heldBy(p) && req.sentAt < r.requestedAt; reordered {
 		until = max(until, earlier)
@@ -118,7 +111,7 @@ func (v *voter) grant(r *shardRegister, p *peer, req leaseRequest) Mono {
 			r.floor = 0
 		}
 	}
-	r.leaseEpoch, r.quarantineUntil, r.renewedAt, r.preferredAt = req.epoch, 0, v.now, nil
+	r.leaseEpoch, r.quarantineUntil, r.renewedAt = req.epoch, 0, v.now
 	r.leaseUntil, r.holder, r.holderLife, r.holderSite = until, p.row.ID, p.boot, p.site
 	return granted
 }

@@ -20,9 +20,6 @@ import (
 //   - The primary first makes a new replica required, and adds it to the set once it has every committed write (R3).
 //   - A strict node durably takes a new incarnation before it discards its data for a full sync (R10; see
 //     Machine.discard).
-//
-// Async replicas of releases up to 0.3.0 do not identify themselves in acknowledgements. While the cluster has such a
-// node, an async replica joins the set when its replication link is up, and is not removed for lagging.
 
 // maxInSync is how many members fit into the bits of Local.
 const maxInSync = 64
@@ -52,7 +49,7 @@ type inSyncState struct {
 
 // commitsAwaitSet reports whether commits wait for acknowledgements from the in-sync set.
 func (l *leader) commitsAwaitSet() bool {
-	return l.cfg.Strict || l.members.ordersCopies() && !l.data.report.Marker.Marker.IsZero()
+	return l.cfg.Strict || !l.data.report.Marker.Marker.IsZero()
 }
 
 func (l *leader) checkSetNow() { l.inSync.checkAt = l.now }

@@ -9,9 +9,6 @@ type voteRefusal struct {
 	why  RefusalCode
 	wait Mono
 	num  int64 // see refusalTexts
-	// better is a node that should stand instead. The voter sends it the accepted record, because it may
-	// know only an older one by which it would never stand.
-	better *peer
 }
 
 // judgeVote returns nil if the candidate may have the vote.
@@ -38,10 +35,14 @@ func (v *voter) judgeVote(p *peer, r *shardRegister, b *bus.VoteReq) *voteRefusa
 		return &voteRefusal{why: failoverForced, wait: r.reservedUntil - v.now, num: int64(r.Promised)}
 	case automatic(b.Reason) && v.belowFloor(r, p, &b.Stat):
 		return &voteRefusal{why: rolledBack, wait: v.t() / 4, num: r.floor}
-	case b.Surveyed:
-		return nil
+	case automatic(b.Reason) && !b.Surveyed:
+		// Voters do not compare copies. The previous release expects them to while it lists a member of a much older one.
+		return &voteRefusal{why: notSurveyed, wait: v.t()}
+	case b.Reason == bus.VoteHandover && !released:
+		// The shard may have accepted writes since the pause that this candidate has reached.
+		return &voteRefusal{why: releaseOutdated, wait: v.t() / 4, num: int64(r.leaseEpoch)}
 	}
-	return v.judgeLegacyCopy(r, b, released)
+	return nil
 }
 
 // hasPriority reports whether an operator's candidate suspends the primary's lease and holds back automatic candidates. In strict mode

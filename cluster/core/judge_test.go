@@ -17,8 +17,36 @@ func TestOnlyTheReleaseOfTheLeasedEpochEndsTheWait(t *testing.T) {
 	r := v.register(p.row.Shard)
 	r.leaseEpoch = 7
 	for released, granted := range map[uint64]bool{0: false, 6: false, 7: true, 8: true} {
-		request := &bus.VoteReq{Shard: r.Shard, Epoch: 50, Cand: bus.NewMember(p.row.ID, 1), Reason: bus.VoteHandover, Released: released, Surveyed: true}
+		request := &bus.VoteReq{Shard: r.Shard, Epoch: 50, Cand: bus.NewMember(p.row.ID, 1), Reason: bus.VoteHandover, Released: released}
 		require.Equal(t, granted, v.judgeVote(p, r, request) == nil, "released epoch %d", released)
+	}
+}
+
+// The lease has ended in these cases, so only the copy of the candidate is in question.
+func TestVoterRefusesACandidateWhoseCopyWasNotCompared(t *testing.T) {
+	n := newNet(t, 6, 2*Second)
+	n.create(3, 1)
+	v := n.nodes[1].m.voter
+	p := v.members.find(n.nodes[3].id)
+	r := v.register(p.row.Shard)
+	r.leaseEpoch, r.leaseUntil = 7, 0
+	for name, c := range map[string]struct {
+		request bus.VoteReq
+		want    RefusalCode
+	}{
+		"a handover":                          {request: bus.VoteReq{Reason: bus.VoteHandover, Released: 7}},
+		"a handover before the latest lease":  {bus.VoteReq{Reason: bus.VoteHandover, Released: 6}, releaseOutdated},
+		"a failover":                          {request: bus.VoteReq{Reason: bus.VoteSilence, Surveyed: true}},
+		"a failover without a survey":         {bus.VoteReq{Reason: bus.VoteSilence}, notSurveyed},
+		"a cold start without a survey":       {bus.VoteReq{Reason: bus.VoteCold}, notSurveyed},
+		"an operator's order needs no survey": {request: bus.VoteReq{Reason: bus.VoteForce}},
+	} {
+		c.request.Shard, c.request.Epoch, c.request.Cand = r.Shard, 50, bus.NewMember(p.row.ID, 1)
+		var got RefusalCode
+		if refusal := v.judgeVote(p, r, &c.request); refusal != nil {
+			got = refusal.why
+		}
+		require.Equal(t, c.want, got, name)
 	}
 }
 
@@ -28,7 +56,7 @@ func TestWinnerOfAForcedElectionMayRaiseItsEpoch(t *testing.T) {
 	v := n.nodes[1].m.voter
 	p := v.members.find(n.nodes[0].id)
 	r := v.register(p.row.Shard)
-	request := &bus.VoteReq{Shard: r.Shard, Epoch: 50, Cand: r.Rec.Primary, Reason: bus.VoteBump, Surveyed: true}
+	request := &bus.VoteReq{Shard: r.Shard, Epoch: 50, Cand: r.Rec.Primary, Reason: bus.VoteBump}
 	r.denyUntil = v.now + Second
 	for forcedBy, granted := range map[bus.NodeID]bool{p.row.ID: true, n.nodes[3].id: false} {
 		r.forcedBy = forcedBy

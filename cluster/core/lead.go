@@ -330,11 +330,9 @@ func (l *leader) resendProposal() {
 
 // Answers
 
-// A Nack with one of these codes refuses nothing. It carries a record by which its receiver may stand.
-const (
-	hintBetterCopy = "you-are-better"   // from a voter
-	hintInSet      = "you-are-in-a-set" // from a candidate that has a quorum of votes
-)
+// hintInSet is the code of a Nack that refuses nothing. A candidate with a quorum of votes sends it with a record by which the
+// receiver may stand.
+const hintInSet = "you-are-in-a-set"
 
 // step handles an answer to a lease request, vote request or proposal.
 func (l *leader) step(p *peer, msg *bus.Msg) leaderResult {

@@ -208,7 +208,7 @@ func (l *leader) exitNotice(stopped *Admin) *bus.Exit {
 	if final.Marker != l.marker() { // the data side knows the offset of the last write only under its own marker
 		final = l.data.stat().Position()
 	}
-	if !l.leads(l.chosen.myRec()) || !l.members.ordersCopies() || final.Marker.IsZero() {
+	if !l.leads(l.chosen.myRec()) || final.Marker.IsZero() {
 		return nil
 	}
 	return &bus.Exit{Final: final, Saved: stopped.Saved}

@@ -60,8 +60,7 @@ func (r *shardRegister) importLease(l *bus.Lease, now Mono) {
 	r.leaseEpoch, r.renewedAt = max(r.leaseEpoch, l.Epoch), max(r.renewedAt, now-Mono(l.Age))
 }
 
-// importLeases merges another voter's lease state. A protocol 1 node sends none, so every lease
-// may run for a whole node timeout.
+// importLeases merges another voter's lease state. If there is none, every lease may run for a whole node timeout.
 func (s *voterState) importLeases(from *bus.LeaseState, now, timeout Mono) {
 	if from == nil {
 		s.quarantine(now + timeout)

@@ -40,15 +40,15 @@ func TestAblationsBite(t *testing.T) {
 		return s != nil && s.local.Offset < 100
 	}
 	for name, tc := range map[string]struct {
-		rule Ablation
+		rule Rule
 		bad  func(*net) bool
 	}{
-		"nolease-wait: the old primary's lease still runs": {AblateNoLeaseWait, func(n *net) bool {
+		"nolease-wait: the old primary's lease still runs": {RuleLeaseWait, func(n *net) bool {
 			n.isolate(0, true)
 			force(n)
 			return watched(n, Second, twoLeased)
 		}},
-		"noquarantine: restarted voters have forgotten whom they leased": {AblateNoQuarantine, func(n *net) bool {
+		"noquarantine: restarted voters have forgotten whom they leased": {RuleQuarantine, func(n *net) bool {
 			n.isolate(0, true)
 			for _, i := range []int{1, 2, 4, 5} {
 				n.nodes[i].kill()
@@ -57,17 +57,17 @@ func TestAblationsBite(t *testing.T) {
 			force(n)
 			return watched(n, 1500*Millisecond, twoLeased)
 		}},
-		"no-lease-check: a primary alone never stops": {AblateNoLeaseCheck, func(n *net) bool {
+		"no-lease-check: a primary alone never stops": {RuleLeaseCheck, func(n *net) bool {
 			n.isolate(0, true)
 			return watched(n, 4*Second, twoLeased)
 		}},
-		"no-incarnation: an emptied primary leads on": {AblateNoIncarnation, func(n *net) bool {
+		"no-incarnation: an emptied primary leads on": {RuleIncarnation, func(n *net) bool {
 			written(n)
 			n.nodes[0].kill()
 			n.nodes[0].start(false)
 			return watched(n, 5*Second, lost)
 		}},
-		"any-replica: a replica that never was in sync wins (its empty data stops it as well)": {AblateAnyReplica | AblateAnyOffset | AblateStaleWins, func(n *net) bool {
+		"any-replica: a replica that never was in sync wins (its empty data stops it as well)": {RuleEligible | RuleRestartedCopies, func(n *net) bool {
 			n.nodes[3].local = Local{Empty: true}
 			n.nodes[3].kill()
 			n.run(100 * Millisecond)
@@ -76,7 +76,7 @@ func TestAblationsBite(t *testing.T) {
 			n.nodes[3].start(false)
 			return watched(n, 6*Second, lost)
 		}},
-		"nofsync-promise: a voter forgets a promise": {AblateNoPromiseSave, func(n *net) bool {
+		"nofsync-promise: a voter forgets a promise": {RulePromiseSave, func(n *net) bool {
 			n.nodes[0].kill()
 			force(n)
 			was := *n.nodes[1].m.voter.register(n.nodes[3].m.me.row.Shard)
@@ -89,7 +89,7 @@ func TestAblationsBite(t *testing.T) {
 			n.nodes[1].start(true)
 			return n.nodes[1].m.voter.register(was.Shard).Promised < was.Promised
 		}},
-		"nofsync-record: a voter forgets a record": {AblateNoRecordSave, func(n *net) bool {
+		"nofsync-record: a voter forgets a record": {RuleRecordSave, func(n *net) bool {
 			n.pin(0, 1, 2) // a voter change would save the record
 			n.nodes[3].ok(Admin{Kind: AdminFailover})
 			n.run(Second)
@@ -98,7 +98,7 @@ func TestAblationsBite(t *testing.T) {
 			n.nodes[1].start(true)
 			return was.Rec.Newer(&n.nodes[1].m.voter.register(was.Shard).Rec)
 		}},
-		"no-slot-ballot: two changes of the map, one of them lost": {AblateNoSlotBallot, func(n *net) bool {
+		"no-slot-ballot: two changes of the map, one of them lost": {RuleSlotBallot, func(n *net) bool {
 			n.noise, n.jitter = &rng{5}, 5*Millisecond
 			for s := range uint16(60) {
 				for i := range 3 {
@@ -118,7 +118,7 @@ func TestAblationsBite(t *testing.T) {
 			}
 			return false
 		}},
-		"no-ban: gossip brings a forgotten node back": {AblateNoBan, func(n *net) bool {
+		"no-ban: gossip brings a forgotten node back": {RuleBan, func(n *net) bool {
 			id := n.nodes[5].id
 			n.nodes[5].kill()
 			n.nodes[0].ok(Admin{Kind: AdminForget, Node: id.String()})
@@ -129,26 +129,17 @@ func TestAblationsBite(t *testing.T) {
 			n.nodes[0].step(Input{Kind: InMsg, From: n.nodes[1].id, Msg: &bus.Msg{Header: n.nodes[1].m.header(n.nodes[1].m.voterVer), Body: &bus.Table{Rows: []bus.Row{row}}}})
 			return n.nodes[0].m.members.find(id) != nil
 		}},
-		"no-cluster-id: a node of another cluster is listened to": {AblateNoClusterID, func(n *net) bool {
+		"no-cluster-id: a node of another cluster is listened to": {RuleClusterID, func(n *net) bool {
 			h := n.nodes[1].m.header(n.nodes[1].m.voterVer)
 			h.Cluster, h.Epoch = 77, 1000
 			n.nodes[0].step(Input{Kind: InMsg, From: n.nodes[1].id, Msg: &bus.Msg{Header: h, Body: &bus.Ping{Reply: true}}})
 			return n.nodes[0].m.epoch >= 1000
 		}},
-		"any-offset: voters let the shorter history win": {AblateAnyOffset, func(n *net) bool {
-			m := n.nodes[1].m
-			p, q := m.members.find(n.nodes[3].id), m.members.find(n.nodes[4].id)
-			r := m.voter.register(p.row.Shard)
-			q.row.Shard, q.stat.Shard, q.stat.ReplID, q.stat.Offset = p.row.Shard, p.row.Shard, p.stat.ReplID, 10
-			r.Rec.ISR = append(r.Rec.ISR, bus.NewMember(q.row.ID, q.statInc))
-			r.leaseUntil = 0
-			return m.voter.judgeVote(p, r, &bus.VoteReq{Shard: p.row.Shard, Epoch: 99, Cand: bus.NewMember(p.row.ID, 1), Stat: p.stat}) == nil
-		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for _, off := range []Ablation{0, tc.rule} {
+			for _, off := range []Rule{0, tc.rule} {
 				n := newNet(t, 0, 2*Second)
-				n.cfg.Ablate = off
+				n.cfg.Omit = off
 				for range 6 {
 					n.addNode()
 				}

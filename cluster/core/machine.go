@@ -40,13 +40,14 @@
 // # Jobs
 //
 //	grant or hold a lease            grant.go, leases.go, lease.go
-//	elect a primary                  election.go, failover.go, ranking.go, choice.go, judge.go, wait.go; legacy.go below feature level 2
+//	elect a primary                  election.go, failover.go, ranking.go, choice.go, judge.go, wait.go; unmarked.go for old files
 //	keep the in-sync set             insync.go, lag.go, lateness.go, roundtrips.go
 //	leave a shard                    stepdown.go (the rule), successor.go (fit replicas), manual.go (the handover), leave.go (the waits)
 //	take a shard back by a restore   restore.go, intact.go
 //	reassign slots                   slotmap.go, assign.go, giving.go, open.go; handoff.go for an atomic migration
-//	choose the voters                form.go, seeded.go, policy.go, weights.go, change.go; protocol1.go for release 0.1.0
+//	choose the voters                form.go, seeded.go, policy.go, weights.go, change.go
 //	move a replica                   orphan.go, detach.go
+//	refuse an old release            outdated.go
 //	switch a rule off in a test      rules.go
 //
 // # Two regimes
@@ -60,7 +61,7 @@
 //
 // Feed InTick at or after Effects.Wake; any time will do, early ticks are harmless. Perform
 // Effects in field order; a crash may happen between any two, and an unsaved Save is lost.
-// Config.Ablate and Config.Omit switch single rules off (see rules.go). Check holds after
+// Config.Omit switches single rules off (see rules.go). Check holds after
 // every Step; Inspect gives the facts for invariants over several nodes.
 //
 // # Limits
@@ -195,9 +196,6 @@ func (c Config) withDefaults() Config {
 	if c.MeshLimit <= 0 {
 		c.MeshLimit = 64
 	}
-	if c.ColdGrace <= 0 {
-		c.ColdGrace = 10 * c.NodeTimeout
-	}
 	if c.DriftPPM < 0 || c.DriftPPM >= 500000 {
 		c.DriftPPM = 10000
 	}
@@ -251,9 +249,7 @@ func (m *Machine) announce(p *peer) {
 	if client := c.Client; client != (bus.ClientAddr{}) {
 		p.row.Client = &client
 	}
-	if m.rules.protocol() >= bus.Protocol2 {
-		p.row.Flags |= bus.RowProtocol2 | bus.RowFeatures1 | m.rules.featureFlags()
-	}
+	p.row.Flags |= bus.RowCurrent
 	if c.Strict {
 		p.row.Flags |= bus.RowStrict
 	}
@@ -322,7 +318,7 @@ func (m *Machine) Step(now Mono, in Input) Effects {
 }
 
 func (m *Machine) reconfig(c Config) {
-	c.Seed, c.Ablate, c.Omit, c.Site, c.AsyncSaves = m.cfg.Seed, m.cfg.Ablate, m.cfg.Omit, m.cfg.Site, m.cfg.AsyncSaves
+	c.Seed, c.Omit, c.Site, c.AsyncSaves = m.cfg.Seed, m.cfg.Omit, m.cfg.Site, m.cfg.AsyncSaves
 	old := m.cfg
 	m.cfg = c.withDefaults()
 	m.plan.invalidate()
@@ -437,6 +433,9 @@ func (m *Machine) onMsg(from bus.NodeID, addr string, msg *bus.Msg) {
 	}
 	m.received[msg.Kind()]++
 	if p := m.members.find(from); p != nil {
+		if m.ignoresOutdated(p, msg) {
+			return
+		}
 		if b, ok := msg.Body.(*bus.Older); ok && b.Ask {
 			p.told = max(p.told, min(b.Life, maxLife))
 			if b.Probe {
@@ -460,7 +459,7 @@ func (m *Machine) onMsg(from bus.NodeID, addr string, msg *bus.Msg) {
 	}
 	switch b := msg.Body.(type) {
 	case *bus.Meet:
-		if m.refuseByName(msg, b) {
+		if m.refuseMeet(msg, b) {
 			return
 		}
 		if m.probation.active && !m.isOlder() { // an operator's command, like CLUSTER MEET on this node
@@ -485,9 +484,6 @@ func (m *Machine) onMsg(from bus.NodeID, addr string, msg *bus.Msg) {
 	}
 	if m.dormant() {
 		p.heardAt = m.now
-		if !m.isOlder() && msg.Site == 0 { // an older release answers no probe
-			m.onProbeAnswer(p, &bus.Older{Gone: true})
-		}
 		return
 	}
 	m.heard(p, msg, addr)

@@ -24,9 +24,6 @@ type membership struct {
 	buckets [bus.HashBuckets]uint64
 	changes uint64 // counts the changes of hash
 
-	level2   bool   // the cached result of ordersCopies
-	levelFor uint64 // the value of changes that it is for
-
 	neighbors []*peer // the nodes that this node pings, sorted by ID
 	fullMesh  bool    // neighbors are all other nodes
 }
@@ -36,6 +33,8 @@ type peer struct {
 	row     bus.Row
 	hash    uint64 // of row, as included in membership.hash
 	addedAt Mono
+
+	outdated bool // its running process has a release that this one cannot work with
 
 	// The connection.
 	seenIP   string // its remote address
@@ -346,16 +345,6 @@ func (t *membership) primaryOf(shard bus.ShardID) *peer {
 		}
 	}
 	return nil
-}
-
-// ordersCopies reports whether elections compare copies by position (choice.go) instead of by the rules in legacy.go.
-// That needs bus.FeatureLevel2 on every node. A node whose row has not arrived yet does not count.
-func (t *membership) ordersCopies() bool {
-	if t.levelFor != t.changes {
-		t.levelFor = t.changes
-		t.level2 = !slices.ContainsFunc(t.nodes, func(p *peer) bool { return p.row.Ver != 0 && p.row.FeatureLevel() < bus.FeatureLevel2 })
-	}
-	return t.level2
 }
 
 // hasEndpoint reports whether any member can coordinate cross-shard transactions.

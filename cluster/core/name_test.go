@@ -20,10 +20,9 @@ func TestMeetChecksTheClusterName(t *testing.T) {
 	}
 }
 
-func TestExemptionsFromTheClusterName(t *testing.T) {
+func TestMembersAreExemptFromTheClusterName(t *testing.T) {
 	m := newNet(t, 1, Second).nodes[0].m
-	m.cfg.ClusterName, m.me.row.Host = "db", "db-0.db.prod"
-	assert.Empty(t, m.nameConflict(&bus.Msg{Header: bus.Header{Cluster: m.cluster}}, new("renamed"), ""))
-	assert.Empty(t, m.nameConflict(&bus.Msg{}, nil, "db-1.db.prod"))
-	assert.NotEmpty(t, m.nameConflict(&bus.Msg{}, nil, "db-1.db.staging"))
+	m.cfg.ClusterName = "db"
+	assert.Empty(t, m.nameConflict(&bus.Msg{Header: bus.Header{Cluster: m.cluster}}, new("renamed")))
+	assert.NotEmpty(t, m.nameConflict(&bus.Msg{}, new("renamed")))
 }

@@ -96,15 +96,6 @@ func newNet(t testing.TB, nodes int, timeout Mono) *net {
 	return n
 }
 
-// legacy makes every node announce the feature level of release 0.3.0.
-func (n *net) legacy() *net {
-	for _, x := range n.nodes {
-		x.cfg.Omit, x.m.cfg.Omit, x.m.rules.omit = RuleFeatures2, RuleFeatures2, RuleFeatures2
-		x.m.follow(func(r *bus.Row) { r.Flags &^= bus.RowFeatures2 })
-	}
-	return n
-}
-
 func (n *net) addNode() *tnode {
 	x := &tnode{n: n, i: len(n.nodes), links: map[int]bool{}, replies: map[uint64]AdminReply{}}
 	x.cfg = n.cfg

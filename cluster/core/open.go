@@ -16,7 +16,7 @@ import (
 // A primary therefore writes its marks into the replication stream, ahead of every write that depends on them, and
 // replicas keep them as their own. It also sends them over the bus: when they change, with each ping and with the barrier of a
 // handover. That copy is not ordered with the data, so a replica uses it only until the stream has brought marks from the same
-// primary. Release 0.1.0 has only the bus copy.
+// primary.
 type migrationMarks struct {
 	*env
 	members *membership  // read only

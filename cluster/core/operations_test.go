@@ -28,24 +28,6 @@ func (x *tnode) crash() {
 	x.local.LinkUp, x.local.Synced = false, false
 }
 
-func TestCopyOrder(t *testing.T) {
-	v := shardView{rec: &bus.Rec{ISR: []bus.Member{bus.NewMember(nid(1), 1)}}, primary: nid(7)}
-	ascending := []dataCopy{
-		{nid(1), bus.Stat{Flags: bus.StatEmpty}},
-		{nid(2), bus.Stat{Offset: 900, ReplID: nid(6)}}, // an abandoned branch
-		{nid(1), bus.Stat{Offset: 5}},
-		{nid(2), bus.Stat{Offset: 6, ReplID: nid(7)}},
-		{nid(1), bus.Stat{Offset: 9, Flags: bus.StatEmpty}}, // flushed
-		{nid(1), bus.Stat{Offset: 1, Flags: bus.StatRestored}},
-	}
-	for i, c := range ascending {
-		for _, older := range ascending[:i] {
-			require.Positive(t, v.compare(c, older))
-			require.Negative(t, v.compare(older, c))
-		}
-	}
-}
-
 func TestRestartedPrimaryWinsOnlyWithNewerData(t *testing.T) {
 	for offset, wins := range map[int64]bool{50: false, 100: false, 150: true} {
 		n, primary, _ := sixWithData(t)

@@ -39,8 +39,8 @@ const maxDropsSeen = 256
 
 func (o *output) header(voterVer uint64) bus.Header {
 	return bus.Header{Cluster: o.cluster, From: o.self, Inc: o.inc, Boot: o.life, VoterVer: voterVer,
-		SlotVer: o.chosen.slots.ver, Epoch: o.epoch, Table: o.members.hash, Protocol: o.rules.protocol(), Site: o.cfg.Site,
-		Saves: o.saves.performed.count, SavesAtBoot: o.saves.atBoot}
+		SlotVer: o.chosen.slots.ver, Epoch: o.epoch, Table: o.members.hash, Protocol: bus.Protocol2, Site: o.cfg.Site,
+		Saves: o.saves.performed.count, SavesAtBoot: o.saves.atBoot, Release: bus.Release}
 }
 
 // send queues a message in the newest known version of the voter configuration.
@@ -50,6 +50,9 @@ func (o *output) send(to bus.NodeID, body bus.Body) { o.sendVer(to, body, o.chos
 func (o *output) sendVer(to bus.NodeID, body bus.Body, ver uint64) {
 	if o.probation.active && body.Kind() != bus.KindOlder {
 		return // any other message would announce this process
+	}
+	if p := o.members.find(to); p != nil && p.outdated {
+		return
 	}
 	msg := &bus.Msg{Header: o.header(ver), Body: body}
 	if to == o.self {

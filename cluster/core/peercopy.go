@@ -18,13 +18,12 @@ func (c dataCopy) continues(id bus.ReplID) bool {
 	return !id.IsZero() && (c.stat.ReplID == id || c.stat.ReplID2 == id)
 }
 
-// copyJudge answers the questions about copies that candidates and voters share. It has no state, and changes none of its inputs.
+// copyJudge answers the questions about copies that several components share. It has no state, and changes none of its inputs.
 type copyJudge struct {
 	*env
 	members *membership
 	chosen  *chosenState
 	data    *localData
-	leases  *voterState // the positions that primaries reported to this node's voter
 }
 
 func (j *copyJudge) copyOf(p *peer) dataCopy {

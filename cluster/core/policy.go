@@ -39,22 +39,6 @@ type voterPlan struct {
 	absent *peer // the result of absentVoter, if config relies on it
 }
 
-// protocolSupported is the highest cluster protocol that every known node supports.
-func (pl *voterPlanner) protocolSupported() int {
-	if slices.ContainsFunc(pl.members.nodes, func(p *peer) bool { return p.row.Flags&bus.RowProtocol2 == 0 }) {
-		return bus.Protocol1
-	}
-	return bus.Protocol2
-}
-
-// configFor gives each of ids one vote, in the protocol that all nodes support.
-func (pl *voterPlanner) configFor(ids []bus.NodeID) voterConfig {
-	if pl.protocolSupported() == bus.Protocol1 {
-		return configOf(ids[:min(len(ids), maxVoters)], nil)
-	}
-	return equalWeights(ids[:min(len(ids), maxWeightedVoters)])
-}
-
 // votingShards lists the shards that own slots and the witnesses, without nodes that are leaving.
 // A primary votes for as long as it owns slots.
 func (pl *voterPlanner) votingShards() (shards []votingShard, witnesses []nominee) {
@@ -123,12 +107,9 @@ func (pl *voterPlanner) plannedVoters() voterConfig {
 func (pl *voterPlanner) computePlan() (c voterConfig, absent *peer) {
 	shards, witnesses := pl.votingShards()
 	lost := func(id bus.NodeID) bool { p := pl.members.find(id); return p == nil || p.failed || p.leaving() }
-	mixed := pl.protocolSupported() == bus.Protocol1
 	switch {
-	case len(shards) == 0, pl.chosen.slots.ver == 0, mixed && !pl.chosen.weighted():
+	case len(shards) == 0, pl.chosen.slots.ver == 0:
 		return pl.chosen.voterConfig, nil
-	case mixed: // a protocol 1 node has joined
-		return pl.configFor(primariesOf(shards)), nil
 	case !pl.cfg.AutoVoters, pl.chosen.pinned && !slices.ContainsFunc(pl.chosen.voters, lost):
 		return pl.chosen.voterConfig, nil
 	case len(shards) == 1 && countLive(shards[0].replicas)+countLive(witnesses) == 1:
@@ -171,13 +152,13 @@ func (pl *voterPlanner) orderedVoters(ids []bus.NodeID) voterConfig {
 	primaries := primariesOf(shards)
 	automatic := pl.cfg.AutoVoters && len(ids) == min(len(primaries), maxVoters) &&
 		!slices.ContainsFunc(ids, func(id bus.NodeID) bool { return !has(primaries, id) })
-	c := pl.configFor(ids)
-	if len(ids) == 0 || automatic && c.weighted() {
-		c = pl.chosen.voterConfig
+	if len(ids) == 0 || automatic {
+		c := pl.chosen.voterConfig
 		c.pinned = false
 		return c
 	}
-	c.pinned = c.weighted()
+	c := equalWeights(ids[:min(len(ids), maxWeightedVoters)])
+	c.pinned = true
 	return c
 }
 
@@ -263,10 +244,6 @@ func (c *changer) dueChange() (next voterConfig, why string, delay Mono) {
 	}
 	if id := c.forgetful(); !id.IsZero() && c.now-c.setAt > c.t() {
 		return next, id.Short() + " lost its voter state", rank * c.t()
-	}
-	if !c.chosen.weighted() && c.cfg.AutoVoters && rank == 0 && (c.setAt == 0 || c.now-c.setAt >= 2*c.t()) {
-		ids, why := c.plan.autoVoters()
-		return configOf(ids, nil), why, clamp(c.t()/2, 100*Millisecond, 2*Second)
 	}
 	return next, "", 0
 }

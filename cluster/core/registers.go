@@ -88,9 +88,6 @@ type shardRegister struct {
 	// The candidate that has the promise.
 	votedFor  bus.Member
 	votedLife uint64
-
-	// preferredAt is when this voter first refused an in-sync candidate in favor of each node. A new record or lease clears it.
-	preferredAt map[bus.NodeID]Mono
 }
 
 // heldBy reports whether the last lease went to p's current process.

@@ -11,12 +11,66 @@ import (
 // them. Each switch is read in exactly one function here and nowhere else. The rest of the package calls these
 // functions by the name of the rule. To add a switch, add a Rule, its function, and a case in cluster/sim.
 
-// Rule is a set of protocol rules that a test switches off with Config.Omit. It continues Ablation, whose bits are used up.
-type Rule uint32
+// Rule is a set of protocol rules that a test switches off with Config.Omit.
+type Rule uint64
 
 const (
+	// RuleEligible elects only a member of the in-sync set without a cold start.
+	RuleEligible Rule = 1 << iota
+	// RuleIncarnation makes a node that may have lost data a different member.
+	RuleIncarnation
+	// RuleNewestRecord has a candidate build on the newest record among its votes.
+	RuleNewestRecord
+	// RuleFence has a candidate give up its older epochs.
+	RuleFence
+	// RuleLeaseWait has voters wait for the end of a lease.
+	RuleLeaseWait
+	// RuleLeaseCheck has a primary serve only while it holds a lease.
+	RuleLeaseCheck
+	// RuleLeaseFromRequest has a primary count its lease from the request.
+	RuleLeaseFromRequest
+	// RuleQuarantine has a restarted voter wait for the leases that it may have granted.
+	RuleQuarantine
+	// RulePromiseSave makes promises durable.
+	RulePromiseSave
+	// RuleRecordSave makes accepted records durable.
+	RuleRecordSave
+	// RuleKeepPromise has a voter refuse the records of older epochs.
+	RuleKeepPromise
+	// RuleFreeze has a frozen voter stop answering.
+	RuleFreeze
+	// RuleInheritRegisters starts a voter configuration from the registers of the previous one.
+	RuleInheritRegisters
+	// RuleVersion counts answers only within one version of the voter configuration.
+	RuleVersion
+	// RuleInheritLeases has a voter configuration honor the leases of the previous one.
+	RuleInheritLeases
+	// RuleClusterID ignores the messages of other clusters.
+	RuleClusterID
+	// RuleBan keeps a forgotten node out.
+	RuleBan
+	// RuleSlotBallot checks the promise before a change of the slot map.
+	RuleSlotBallot
+	// RuleNewestBoot has nodes tell each other the newest process of a node.
+	RuleNewestBoot
+	// RuleKeepProposal has a founder complete an earlier proposal of the first voters.
+	RuleKeepProposal
+	// RuleRebuildAgreement has a voter rebuild lost state only when all nodes agree.
+	RuleRebuildAgreement
+	// RuleRemovalChosen keeps a member required until its removal is chosen.
+	RuleRemovalChosen
+	// RuleCatchUp adds a replica to the in-sync set only when it has every committed write.
+	RuleCatchUp
+	// RuleSilentMembers has a strict cold start wait for a silent member.
+	RuleSilentMembers
+	// RuleDiscard ends the membership of a node that discards its data.
+	RuleDiscard
+	// RuleRestartedCopies counts an async replica as intact only after it has replicated.
+	RuleRestartedCopies
+	// RuleSlotFence answers a fence only after a decision of the voters.
+	RuleSlotFence
 	// RuleFrozenRenewal lets a frozen voter renew leases until the next configuration is chosen.
-	RuleFrozenRenewal Rule = 1 << iota
+	RuleFrozenRenewal
 	// RuleFinalLeases starts a configuration only after the previous voters have stopped renewing.
 	RuleFinalLeases
 	// RuleUrgent lets renewals and heartbeats overtake pending saves.
@@ -33,8 +87,6 @@ const (
 	RuleProbation
 	// RuleResume compares a copy that kept its incarnation across a restart with the others.
 	RuleResume
-	// RuleValidity has the voters refuse a replica that the primary outlived by more than its validity.
-	RuleValidity
 	// RuleFullSync keeps a replica that needs a full sync from standing.
 	RuleFullSync
 	// RuleForeignCopy treats the data of a previous shard as no data.
@@ -49,42 +101,32 @@ const (
 	RuleFutileRenewal
 	// RuleSeedsAccept has every seed accept the first voter set of a seeded cluster.
 	RuleSeedsAccept
-	// RuleEnd follows the rules of release 0.3.0.
-	RuleEnd
-)
-
-// These rules start at RuleEnd, whose value is part of the released API.
-const (
-	// RuleFeatures2 announces bus.FeatureLevel2. Without it, the node elects as release 0.3.0 does.
-	RuleFeatures2 Rule = RuleEnd << iota
 	// RulePreference has a candidate give way to a higher copy.
 	RulePreference
 	// RuleKeepers counts the files of a primary that has handed over, until its successor has saved.
 	RuleKeepers
 	// RuleCleanStop elects no copy that lacks writes which an async primary saved at a clean stop.
 	RuleCleanStop
-	ruleLimit
+
+	// AllRules is the set of all rules.
+	AllRules Rule = 1<<iota - 1
 )
 
 // rules holds the switches. In production it is the zero value, in which every rule applies.
-type rules struct {
-	ablate Ablation
-	omit   Rule
-}
+type rules struct{ omit Rule }
 
-func (r rules) off(a Ablation) bool  { return r.ablate&a != 0 }
 func (r rules) omits(rule Rule) bool { return r.omit&rule != 0 }
 
 // Elections
 
 // eligible: only a member of the in-sync set may be elected without a cold start (R4).
 func (r rules) eligible(rec *bus.Rec, candidate bus.Member) bool {
-	return rec.Has(candidate) || r.off(AblateAnyReplica)
+	return rec.Has(candidate) || r.omits(RuleEligible)
 }
 
 // fenced: a node that has proposed itself in a higher epoch no longer acts as the primary under an older record (R4).
 func (r rules) fenced(rec *bus.Rec, fence uint64) bool {
-	return rec.Epoch < fence && !r.off(AblateNoFence)
+	return rec.Epoch < fence && !r.omits(RuleFence)
 }
 
 // baseRecord: a candidate builds on the newest record among its votes (R4). It skips a record that cannot have been
@@ -93,7 +135,7 @@ func (r rules) fenced(rec *bus.Rec, fence uint64) bool {
 func (r rules) baseRecord(byVoter []*bus.VoteAck, config voterConfig, chosen *bus.Rec) *bus.Rec {
 	votes := slices.DeleteFunc(slices.Clone(byVoter), func(v *bus.VoteAck) bool { return v == nil })
 	base := &votes[0].Rec
-	if r.off(AblateFirstRecord) {
+	if r.omits(RuleNewestRecord) {
 		return base
 	}
 	for _, v := range votes {
@@ -132,23 +174,12 @@ func (r rules) keepers(rec *bus.Rec) []bus.NodeID {
 // is lost.
 func (r rules) bindsCleanStop() bool { return !r.omits(RuleCleanStop) }
 
-// comparesOffsets: voters compare the candidate's copy with the others, unless an operator forces the failover (H4).
-func (r rules) comparesOffsets(reason bus.VoteReason) bool {
-	return reason != bus.VoteForce && !r.off(AblateAnyOffset)
-}
-
-// weighsRestartedCopies: in async mode the copy of a restarted node competes with those of the in-sync
-// members, and a replica that has not synchronized since its restart does not stand.
-func (r rules) weighsRestartedCopies() bool { return !r.off(AblateStaleWins) }
+// weighsRestartedCopies: in async mode, a replica that has not synchronized since its restart is not intact.
+func (r rules) weighsRestartedCopies() bool { return !r.omits(RuleRestartedCopies) }
 
 // positionKnown: a loading node is ranked by the position of its files, if it has announced one.
 func (r rules) positionKnown(c dataCopy) bool {
 	return c.is(bus.StatPositioned) && !r.omits(RulePosition)
-}
-
-// outlived: a copy is too old if the primary renewed its lease after the copy became older than MaxDataAge.
-func (r rules) outlived(sinceRenewal, overdue Mono) bool {
-	return sinceRenewal < overdue && !r.omits(RuleValidity)
 }
 
 // protectsDamagedCopy: a stale replica does not replace damaged files, which an operator may be able to repair.
@@ -167,10 +198,10 @@ func (r rules) reportsNoLease(primary *peer) bool {
 // which a lease that it has no record of may be running (R8). The arguments are the times left.
 func (r rules) awaitLeases(lease, quarantine Mono) *voteRefusal {
 	switch {
-	case r.off(AblateNoLeaseWait):
+	case r.omits(RuleLeaseWait):
 	case lease > 0:
 		return &voteRefusal{why: leaseRuns, wait: lease, num: int64(lease / Millisecond)}
-	case quarantine > 0 && !r.off(AblateNoQuarantine):
+	case quarantine > 0 && !r.omits(RuleQuarantine):
 		return &voteRefusal{why: voterRestarted, wait: quarantine, num: int64(quarantine / Millisecond)}
 	}
 	return nil
@@ -178,7 +209,7 @@ func (r rules) awaitLeases(lease, quarantine Mono) *voteRefusal {
 
 // servesUntil: a primary serves only until its lease expires (R9).
 func (r rules) servesUntil(expiry Mono) Mono {
-	if r.off(AblateNoLeaseCheck) {
+	if r.omits(RuleLeaseCheck) {
 		return Never
 	}
 	return expiry
@@ -186,15 +217,15 @@ func (r rules) servesUntil(expiry Mono) Mono {
 
 // leaseStart: a primary counts a lease from the time at which it sent the request (R9).
 func (r rules) leaseStart(sentAt, receivedAt Mono) Mono {
-	if r.off(AblateLeaseFromReceipt) {
+	if r.omits(RuleLeaseFromRequest) {
 		return receivedAt
 	}
 	return sentAt
 }
 
-// leaseDuration: a primary relies on no more than the voter granted. granted is 0 if the voter does not say.
+// leaseDuration: a primary relies on no more than the voter granted.
 func (r rules) leaseDuration(requested, granted Mono) Mono {
-	if granted <= 0 || r.omits(RuleLeaseDuration) {
+	if r.omits(RuleLeaseDuration) {
 		return requested
 	}
 	return min(requested, granted)
@@ -224,45 +255,29 @@ func (r rules) overtakesSaves() bool { return !r.omits(RuleUrgent) }
 // Voters
 
 // syncsPromises: a voter makes a promise durable before it answers (R8).
-func (r rules) syncsPromises() bool { return !r.off(AblateNoPromiseSave) }
+func (r rules) syncsPromises() bool { return !r.omits(RulePromiseSave) }
 
 // syncsRecords: a voter makes an accepted record durable before it answers (R8).
-func (r rules) syncsRecords() bool { return !r.off(AblateNoRecordSave) }
+func (r rules) syncsRecords() bool { return !r.omits(RuleRecordSave) }
 
 // breaksPromise: a voter accepts no record below the epoch that it has promised (R8).
 func (r rules) breaksPromise(epoch, promised uint64) bool {
-	return epoch < promised && !r.off(AblateVoterAcceptsOld)
+	return epoch < promised && !r.omits(RuleKeepPromise)
 }
 
 // admitsSlotBallot: a voter prepares and accepts no slot map below the ballot that it has promised.
 func (r rules) admitsSlotBallot(ballot, promised bus.Ballot) bool {
-	return !ballot.Less(promised) || r.off(AblateNoSlotBallot)
+	return !ballot.Less(promised) || r.omits(RuleSlotBallot)
 }
 
 // fencesSlots: a fence is answered only when the voters have chosen a new version of the slot map.
-func (r rules) fencesSlots() bool { return !r.off(AblateNoSlotFence) }
+func (r rules) fencesSlots() bool { return !r.omits(RuleSlotFence) }
 
 // Voter changes
 
-// protocol is the highest cluster protocol that this node supports. In protocol 2, votes follow promotions.
-func (r rules) protocol() uint8 {
-	if r.off(AblateStaticVoters) {
-		return bus.Protocol1
-	}
-	return bus.Protocol2
-}
-
-// featureFlags announces the feature levels above 1 that this node supports.
-func (r rules) featureFlags() bus.RowFlags {
-	if r.omits(RuleFeatures2) {
-		return 0
-	}
-	return bus.RowFeatures2 | bus.RowFeatures3 | bus.RowFeatures4 | bus.RowFeatures5
-}
-
 // compareVersions: requests and answers count only within one version of the voter configuration (R11).
 func (r rules) compareVersions(a, b uint64) int {
-	if r.off(AblateNoVersion) {
+	if r.omits(RuleVersion) {
 		return 0
 	}
 	return cmp.Compare(a, b)
@@ -270,7 +285,7 @@ func (r rules) compareVersions(a, b uint64) int {
 
 // frozenFor: a frozen voter answers nothing but lease renewals, and those only until the next configuration is chosen (R11).
 func (r rules) frozenFor(s *voterState, request bus.Kind) bool {
-	return s.frozen && !(s.renewing && request == bus.KindLeaseReq) && !r.off(AblateNoFreeze)
+	return s.frozen && !(s.renewing && request == bus.KindLeaseReq) && !r.omits(RuleFreeze)
 }
 
 // renewsWhileFrozen: a freeze does not interrupt lease renewals.
@@ -282,20 +297,20 @@ func (r rules) leasesFinal(answer *bus.Frozen) bool {
 }
 
 // inheritsRegisters: a new configuration starts from the promises and records of the previous one (R11).
-func (r rules) inheritsRegisters() bool { return !r.off(AblateNoCopy) }
+func (r rules) inheritsRegisters() bool { return !r.omits(RuleInheritRegisters) }
 
 // inheritsLeases: a new configuration honors the leases of the previous one (R11).
-func (r rules) inheritsLeases() bool { return !r.off(AblateInstallNoQuarantine) }
+func (r rules) inheritsLeases() bool { return !r.omits(RuleInheritLeases) }
 
 // mayRebuildVoter: a voter rebuilds lost state from gossip only when every known node agrees with it.
 func (r rules) mayRebuildVoter(members *membership) bool {
-	return members.allAgree() || r.off(AblateRecallAlone)
+	return members.allAgree() || r.omits(RuleRebuildAgreement)
 }
 
 // proposalToKeep: a node that proposes the first voter configuration must complete an earlier proposal if that may have
 // been installed. It returns nil if there is none.
 func (r rules) proposalToKeep(peers []bus.NodeID, locks []*bus.Form) *bus.Form {
-	if r.off(AblateFoundAnew) {
+	if r.omits(RuleKeepProposal) {
 		return nil
 	}
 	return mustKeep(peers, locks)
@@ -305,22 +320,22 @@ func (r rules) proposalToKeep(peers []bus.NodeID, locks []*bus.Form) *bus.Form {
 
 // incarnationAfter: a node whose data may be incomplete becomes a different member, which no in-sync set names (H5, R10).
 func (r rules) incarnationAfter(inc uint64) uint64 {
-	if r.off(AblateNoIncarnation) {
+	if r.omits(RuleIncarnation) {
 		return inc
 	}
 	return inc + 1
 }
 
 // sameCluster: a node ignores the messages of other clusters (H17).
-func (r rules) sameCluster(a, b bus.ClusterID) bool { return a == b || r.off(AblateNoClusterID) }
+func (r rules) sameCluster(a, b bus.ClusterID) bool { return a == b || r.omits(RuleClusterID) }
 
 // keepsOut: gossip does not bring a forgotten node back while it is banned (S33).
 func (r rules) keepsOut(members *membership, id bus.NodeID) bool {
-	return members.banned(id) && !r.off(AblateNoBan)
+	return members.banned(id) && !r.omits(RuleBan)
 }
 
 // sharesLives: nodes tell each other which process of a node is the newest, and an older one stands down.
-func (r rules) sharesLives() bool { return !r.off(AblateNoLives) }
+func (r rules) sharesLives() bool { return !r.omits(RuleNewestBoot) }
 
 // currentLife: a node ignores the processes of p below the newest that it has heard of from any source.
 func (r rules) currentLife(members *membership, p *peer) uint64 {
@@ -337,7 +352,7 @@ func (r rules) currentLife(members *membership, p *peer) uint64 {
 func (r rules) startsOnProbation() bool { return r.sharesLives() && !r.omits(RuleProbation) }
 
 // stateRolledBack: a process whose state file holds fewer saves than its predecessor announced has lost promises.
-// An older release announces 0.
+// A first start announces 0.
 func (r rules) stateRolledBack(savesAtBoot, announced uint64) bool {
 	return savesAtBoot != 0 && savesAtBoot < announced && !r.omits(RuleSaveCount)
 }
@@ -364,20 +379,20 @@ func (r rules) requiredMembers(chosen, proposed *bus.Rec) []bus.Member {
 	switch {
 	case proposed == nil:
 		return chosen.ISR
-	case r.off(AblateShrinkEarly):
+	case r.omits(RuleRemovalChosen):
 		return proposed.ISR
 	}
 	return slices.Concat(chosen.ISR, proposed.ISR)
 }
 
 // joinsAfterCatchUp: where commits wait for the in-sync set, a replica enters it only when it has every committed write (R3).
-func (r rules) joinsAfterCatchUp(awaited bool) bool { return awaited && !r.off(AblateExpandBehind) }
+func (r rules) joinsAfterCatchUp(awaited bool) bool { return awaited && !r.omits(RuleCatchUp) }
 
 // awaitsSilentMembers: in strict mode a cold start waits for a silent member without a time limit (R4).
-func (r rules) awaitsSilentMembers(strict bool) bool { return strict && !r.off(AblateColdSilence) }
+func (r rules) awaitsSilentMembers(strict bool) bool { return strict && !r.omits(RuleSilentMembers) }
 
 // discardEndsMembership: a node takes a new incarnation before it discards its data for a full sync (R10).
-func (r rules) discardEndsMembership() bool { return !r.off(AblateKeepDiscarded) }
+func (r rules) discardEndsMembership() bool { return !r.omits(RuleDiscard) }
 
 // seedsToAsk: the seeds must accept the first voter set as well as the slot owners, because two founders may know different owners.
 func (r rules) seedsToAsk(seeds []bus.NodeID) []bus.NodeID {

@@ -247,7 +247,7 @@ func TestNobodyBeginsToServeWhatMayHaveLeft(t *testing.T) {
 		return 0
 	}
 	lease := &bus.LeaseReq{Shard: shard, Epoch: from.m.rec(shard).Epoch, TSend: int64(n.now)}
-	vote := &bus.VoteReq{Shard: shard, Epoch: 50, Cand: heir.m.member(), Stat: voter.m.members.find(heir.id).stat}
+	vote := &bus.VoteReq{Shard: shard, Epoch: 50, Cand: heir.m.member(), Stat: voter.m.members.find(heir.id).stat, Surveyed: true}
 	known := voter.m.slots
 	next := known
 	next.ver++

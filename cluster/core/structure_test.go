@@ -97,7 +97,7 @@ func parseSources(t *testing.T) map[string]*ast.File {
 }
 
 func TestEachSwitchIsReadOnceInRules(t *testing.T) {
-	isSwitch := regexp.MustCompile(`^(Ablate|Rule)[A-Z]`)
+	isSwitch := regexp.MustCompile(`^Rule[A-Z]`)
 	readIn := map[string][]string{}
 	for name, file := range parseSources(t) {
 		for _, decl := range file.Decls {
@@ -114,5 +114,5 @@ func TestEachSwitchIsReadOnceInRules(t *testing.T) {
 	for id, files := range readIn {
 		require.Equal(t, []string{"rules.go"}, files, id)
 	}
-	require.Equal(t, uint64(ablationEnd)*uint64(ruleLimit), uint64(1)<<len(readIn), "every switch is read")
+	require.Equal(t, AllRules, Rule(1)<<len(readIn)-1, "every switch is read")
 }

@@ -42,8 +42,6 @@ func (s *stepDown) successorObstacle(p *peer, rec *bus.Rec) (why string, passes 
 	switch data := s.copies.copyOf(p); {
 	case p.row.Flags&bus.RowNoFailover != 0:
 		return "the replica has cluster-replica-no-failover set", false
-	case p.row.Flags&bus.RowProtocol2 == 0:
-		return "the replica runs release 0.1.0", false
 	case !justConnected && !s.members.responsive(p.row.ID):
 		return "the replica is unreachable", s.replicaPrecedesBus()
 	case justConnected, !s.members.reportsCopy(p, rec.Shard):

@@ -98,6 +98,7 @@ func (m *Machine) learn(row *bus.Row, origin bool) {
 		p.row.Slots = claims // they are in a map that I have not heard of
 	}
 	if reborn {
+		p.outdated = false
 		m.tellLife(p)
 	}
 	m.seeEpoch(row.Epoch)
@@ -328,7 +329,7 @@ func (m *Machine) onMeetAck(msg *bus.Msg, b *bus.MeetAck, addr string) {
 		m.rejoin = slotList(&claims)
 	}
 	adopt, refuse := mayJoin(m.cluster, msg.Cluster, m.ofFormed(), b.Formed, mine, b.Slots)
-	refuse = cmp.Or(b.Refuse, m.nameConflict(msg, b.ClusterName, b.Row.Host), refuse)
+	refuse = cmp.Or(releaseConflict(msg, &b.Row), b.Refuse, m.nameConflict(msg, b.ClusterName), refuse)
 	if refuse != "" {
 		m.refuse("meet", refuse)
 		return
@@ -339,6 +340,16 @@ func (m *Machine) onMeetAck(msg *bus.Msg, b *bus.MeetAck, addr string) {
 	m.youAre(b.YouAre)
 	m.members.unban(msg.From)
 	m.admit(&b.Row, msg, addr)
+}
+
+// refuseMeet answers a MEET from a node with an outdated release or another cluster-name, and reports whether it did.
+func (m *Machine) refuseMeet(msg *bus.Msg, b *bus.Meet) bool {
+	conflict := cmp.Or(releaseConflict(msg, &b.Row), m.nameConflict(msg, b.ClusterName))
+	if conflict != "" {
+		m.refuse("meet", conflict)
+		m.send(msg.From, &bus.MeetAck{Row: m.me.row, Tok: b.Tok, Refuse: conflict})
+	}
+	return conflict != ""
 }
 
 // admit adds a met node and brings it up to date. Other nodes' rows can be told again; that two

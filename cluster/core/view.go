@@ -119,7 +119,7 @@ func (m *Machine) viewNode(p *peer, own owned) topology.Node {
 		n.Client = *r.Client
 	}
 	n.InSync, n.FeatureLevel, n.Endpoint = m.holdsCurrentCopy(p), r.FeatureLevel(), r.Flags&bus.RowEndpoint != 0
-	n.Leaving = p.leaving()
+	n.Leaving, n.Outdated = p.leaving(), p.outdated
 	n.DiskStalled = p.stat.Flags&bus.StatSlowDisk != 0 && (p == m.me || m.now-p.statAt < m.t())
 	if n.IP == "" {
 		n.IP = p.seenIP
@@ -160,7 +160,7 @@ func (m *Machine) holdsCurrentCopy(p *peer) bool {
 		return !m.replicaNode(p)
 	}
 	member, listed := rec.HasID(p.row.ID)
-	if m.members.ordersCopies() && !m.copies.intact(rec, bus.Copy{Member: member, Stat: m.copies.copyOf(p).stat}) && (p.pinging || p == m.me) {
+	if !m.copies.intact(rec, bus.Copy{Member: member, Stat: m.copies.copyOf(p).stat}) && (p.pinging || p == m.me) {
 		return false
 	}
 	return listed && member.Inc >= m.members.incarnationOf(p).Inc && (member == rec.Primary || !m.copies.copyOf(p).is(bus.StatLoading|bus.StatStale|bus.StatDamaged))

@@ -14,8 +14,6 @@ type voter struct {
 	*env
 	members *membership  // read only
 	chosen  *chosenState // read only
-	copies  *copyJudge
-	hints   *recordHints // read only; the unchosen records of this node's shard
 	out     *output
 
 	voterState
@@ -28,7 +26,7 @@ func (v *voter) step(p *peer, msg *bus.Msg) (voted bool) {
 	case *bus.Freeze:
 		if b.Ver > v.ver {
 			v.postpone(msg)
-		} else if msg.Protocol >= bus.Protocol2 || !v.next.weighted() { // a protocol 1 node would overlook the accepted value
+		} else {
 			v.onFreeze(p, b)
 		}
 		return false
@@ -160,13 +158,6 @@ func (v *voter) refuseVote(p *peer, r *shardRegister, b *bus.VoteReq, no *voteRe
 	v.out.refuse("vote-"+string(no.why), fmt.Sprintf("shard=%s,number=%d", b.Shard.Short(), no.num))
 	left := uint32(clamp(no.wait, Millisecond, 3600*Second) / Millisecond)
 	v.answer(p, &bus.VoteWait{Shard: b.Shard, Epoch: b.Epoch, LeftMs: left, Why: string(no.why), Offset: no.num, Rec: r.Rec})
-	if no.better == nil {
-		return
-	}
-	v.out.sendVer(no.better.row.ID, &bus.Nack{Shard: b.Shard, Why: hintBetterCopy, Rec: r.Rec}, v.ver)
-	if r.vouchesFor(b) {
-		r.prefer(no.better, v.now)
-	}
 }
 
 // onAccept stores a record. The acceptance is also a lease, which saves a new primary one round trip.
@@ -180,7 +171,7 @@ func (v *voter) onAccept(p *peer, b *bus.Accept) {
 		return
 	}
 	if b.Rec.Newer(&r.Rec) || r.Rec.IsZero() {
-		r.Promised, r.Rec, r.preferredAt = max(r.Promised, b.Rec.Epoch), b.Rec, nil
+		r.Promised, r.Rec = max(r.Promised, b.Rec.Epoch), b.Rec
 		if !r.heldBy(p) {
 			r.bumpFrom = 0
 		}
@@ -301,7 +292,6 @@ func (v *voter) onFreeze(p *peer, b *bus.Freeze) {
 		return
 	}
 	v.freeze(b.Ballot)
-	v.renewing = v.renewing && b.Scope == bus.FreezeRegisters
 	next, weighted := v.next.wireForm()
 	v.answer(p, &bus.Frozen{Ver: v.ver, Ballot: b.Ballot, OK: true, Promised: v.promised, Renewing: v.renewing,
 		Accepted: v.accepted, Next: next, Weighted: weighted, Regs: v.durableRegisters(), Slots: v.slots, Leases: v.exportLeases(v.now)})

@@ -33,7 +33,7 @@ func eachVoterCase(t *testing.T, cases map[string]func(f voterFixture) bool) {
 
 // answerTo returns the voter's answer if it has the type T, and otherwise nil.
 func answerTo[T bus.Body](f voterFixture, p *peer, request bus.Body) T {
-	return answerIn[T](f, p, &bus.Msg{Header: bus.Header{VoterVer: f.ver, Protocol: bus.Protocol2, Inc: p.statInc}, Body: request})
+	return answerIn[T](f, p, &bus.Msg{Header: bus.Header{VoterVer: f.ver, Inc: p.statInc}, Body: request})
 }
 
 func answerIn[T bus.Body](f voterFixture, p *peer, request *bus.Msg) (answer T) {
@@ -80,7 +80,7 @@ func (f voterFixture) rollBack() bus.Stat {
 
 // leases reports whether the voter grants p the lease of an epoch.
 func (f voterFixture) leases(p *peer, epoch uint64) bool {
-	return answerTo[*bus.LeaseAck](f, p, &bus.LeaseReq{Shard: f.r.Shard, Epoch: epoch, TSend: 1}) != nil
+	return answerTo[*bus.LeaseAck](f, p, &bus.LeaseReq{Shard: f.r.Shard, Epoch: epoch, TSend: 1, Duration: int64(f.t())}) != nil
 }
 
 func TestWinnerOfAForcedElectionGetsItsLease(t *testing.T) {
@@ -97,7 +97,7 @@ func TestWinnerOfAForcedElectionGetsItsLease(t *testing.T) {
 			f.endLease()
 			rec := f.r.Rec
 			rec.Epoch, rec.Primary = b.Epoch, b.Cand
-			ack := answerTo[*bus.AcceptAck](f, f.replica, &bus.Accept{Rec: rec, TSend: 1})
+			ack := answerTo[*bus.AcceptAck](f, f.replica, &bus.Accept{Rec: rec, TSend: 1, Duration: int64(f.t())})
 			return refused && ack != nil && ack.TSend == 1
 		},
 		"after it repeated the request during the voter's save": func(f voterFixture) bool {
@@ -220,7 +220,7 @@ func TestPriorityOfForcedCandidates(t *testing.T) {
 
 // nextRecord returns the primary's next record, with a request for a lease.
 func (f voterFixture) nextRecord() *bus.Accept {
-	b := &bus.Accept{Rec: f.r.Rec, TSend: 1}
+	b := &bus.Accept{Rec: f.r.Rec, TSend: 1, Duration: int64(f.t())}
 	b.Rec.Seq++
 	return b
 }
@@ -321,28 +321,22 @@ func TestConditionsOfAVoterChange(t *testing.T) {
 			return f.freezes(f.ver, 1, bus.FreezeRegisters) && !f.votes(f.primary, bus.VoteBump) && f.renews()
 		},
 		"renewals never resume": func(f voterFixture) bool {
-			return f.freezes(f.ver, 1, bus.FreezeAll) && !f.renews() && f.freezes(f.ver, 2, bus.FreezeRegisters) && !f.renews()
+			return f.freezes(f.ver, 1, bus.FreezeLeases) && !f.renews() && f.freezes(f.ver, 2, bus.FreezeRegisters) && !f.renews()
 		},
 		"the last freeze needs no ballot and no earlier freeze": func(f voterFixture) bool {
 			f.promised = highBallot(2)
 			return f.freezes(f.ver, 1, bus.FreezeLeases) && f.out.dirty["voter"] && !f.renews()
 		},
 		"a promise is kept": func(f voterFixture) bool {
-			return f.freezes(f.ver, 2, bus.FreezeAll) && !f.freezes(f.ver, 1, bus.FreezeAll) && !f.acceptsVoters(f.ver, 1, f.config) &&
+			return f.freezes(f.ver, 2, bus.FreezeRegisters) && !f.freezes(f.ver, 1, bus.FreezeRegisters) && !f.acceptsVoters(f.ver, 1, f.config) &&
 				f.acceptsVoters(f.ver, 2, f.config) && f.out.dirty["voter"]
 		},
 		"other versions and empty sets are ignored": func(f voterFixture) bool {
-			return !f.freezes(f.ver-1, 1, bus.FreezeAll) && !f.acceptsVoters(f.ver+1, 1, f.config) && !f.acceptsVoters(f.ver, 1, voterConfig{})
+			return !f.freezes(f.ver-1, 1, bus.FreezeRegisters) && !f.acceptsVoters(f.ver+1, 1, f.config) && !f.acceptsVoters(f.ver, 1, voterConfig{})
 		},
 		"a node without voter state takes no part": func(f voterFixture) bool {
 			f.clear()
-			return !f.freezes(0, 1, bus.FreezeAll) && !f.acceptsVoters(0, 1, f.chosen.voterConfig)
-		},
-		"protocol 1 cannot overlook weighted voters": func(f voterFixture) bool {
-			old := &bus.Msg{Body: &bus.Freeze{Ver: f.ver, Ballot: highBallot(1)}}
-			weighted := voterConfig{voters: []bus.NodeID{f.self}, weights: []uint16{2}}
-			return answerIn[*bus.Frozen](f, f.primary, old) != nil && f.acceptsVoters(f.ver, 1, weighted) &&
-				answerIn[*bus.Frozen](f, f.primary, old) == nil && f.freezes(f.ver, 2, bus.FreezeAll)
+			return !f.freezes(0, 1, bus.FreezeRegisters) && !f.acceptsVoters(0, 1, f.chosen.voterConfig)
 		},
 	})
 }

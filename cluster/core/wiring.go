@@ -8,7 +8,7 @@ import "github.com/sextantdb/sextant/bus"
 // newMachine returns a machine without an identity.
 func newMachine(cfg Config, now Mono) *Machine {
 	m := &Machine{codec: bus.NewCodec()}
-	m.env = env{cfg: cfg, rules: rules{cfg.Ablate, cfg.Omit}, rng: rng{cfg.Seed}, now: now}
+	m.env = env{cfg: cfg, rules: rules{cfg.Omit}, rng: rng{cfg.Seed}, now: now}
 	e, members, chosen, out := &m.env, &m.members, &m.chosenState, &m.output
 
 	m.chosenState = chosenState{env: e}
@@ -19,8 +19,8 @@ func newMachine(cfg Config, now Mono) *Machine {
 	m.detector = failureDetector{env: e, members: members, owners: &m.owners, news: &m.news, out: out}
 	m.marks = migrationMarks{env: e, members: members, chosen: chosen, owners: &m.owners, out: out}
 	m.data = localData{env: e, members: members, chosen: chosen, out: out}
-	m.copies = copyJudge{env: e, members: members, chosen: chosen, data: &m.data, leases: &m.voter.voterState}
-	m.voter = voter{env: e, members: members, chosen: chosen, copies: &m.copies, hints: &m.leader.hints, out: out}
+	m.copies = copyJudge{env: e, members: members, chosen: chosen, data: &m.data}
+	m.voter = voter{env: e, members: members, chosen: chosen, out: out}
 	m.leader = leader{env: e, members: members, chosen: chosen, owners: &m.owners, data: &m.data, copies: &m.copies, marks: &m.marks, out: out,
 		pause:  &m.stepDown.pause,
 		status: nodeStatus{data: &m.data, saves: &m.saves, voter: &m.voter.voterState, change: &m.change.changeState},

@@ -5,79 +5,74 @@ package sim
 import (
 	"testing"
 
-	"github.com/stretchr/testify/require"
-
 	"github.com/sextantdb/sextant/cluster/core"
 )
 
 // ablation is a rule, the surroundings that make it matter, and how soon its loss is seen.
 type ablation struct {
-	rule   core.Ablation
+	rule   core.Rule
 	kinds  []faultKind
 	tune   func(*Params)
 	shape  func(*Plan)
 	after  func(*Plan)             // adds faults to the drawn ones
 	within int                     // seeds
 	from   uint64                  // a seed that has shown the violation, where the search starts
-	legacy bool                    // the rule belongs to the election of release 0.3.0
 	stuck  bool                    // only convergence can show it
 	run    func(Plan, bool) Result // nil: the cluster has formed before
 	seenAs string                  // the violation; "": any
 }
 
 var ablations = map[string]ablation{
-	"static-voters": {rule: core.AblateStaticVoters, kinds: []faultKind{faultCrash}, within: 30, shape: operated, run: RunOperations, seenAs: "unavailable"},
-	"stale-wins": {rule: core.AblateStaleWins, kinds: []faultKind{faultCrash}, within: 20, seenAs: staleCopyWon, shape: script(othersRestart,
+	"stale-wins": {rule: core.RuleRestartedCopies, kinds: []faultKind{faultCrash}, within: 20, seenAs: staleCopyWon, shape: script(othersRestart,
 		// The replica n3 misses writes, and returns before its primary.
 		step{0, faultCrash, 3, 0, 150, 0}, step{100, faultCrash, 0, 0, 500, 0})},
-	"no-lives": {rule: core.AblateNoLives, from: 10, kinds: []faultKind{faultWallStep, faultMoveSlot, faultBump}, within: 30, shape: threeVoters, after: withTwin},
-	"recall-alone": {rule: core.AblateRecallAlone, from: 15, within: 300, shape: twoNodes, after: withLoneTwin,
+	"no-lives": {rule: core.RuleNewestBoot, from: 10, kinds: []faultKind{faultWallStep, faultMoveSlot, faultBump}, within: 30, shape: threeVoters, after: withTwin},
+	"recall-alone": {rule: core.RuleRebuildAgreement, from: 15, within: 300, shape: twoNodes, after: withLoneTwin,
 		tune:  func(p *Params) { p.Redial = max(p.Redial, 8*(p.LatMax+p.Jitter)) }, // else neither of the two gets a word in
 		kinds: []faultKind{faultWallStep, faultMoveSlot, faultBump, faultFailover, faultCrash, faultPause, faultCut, faultCutBoth, faultIsolate, faultLinkReset}},
-	"any-replica":    {rule: core.AblateAnyReplica, from: 6, kinds: []faultKind{faultCrashEmpty, faultCrashStale, faultPause, faultIsolate, faultReplicate}, within: 300},
-	"no-incarnation": {rule: core.AblateNoIncarnation, kinds: []faultKind{faultCrashEmpty, faultCrashStale}, within: 300},
-	"any-offset":     {rule: core.AblateAnyOffset, from: 6, legacy: true, kinds: []faultKind{faultReplStall, faultCrashEmpty, faultPause}, within: 300, tune: calmNet, shape: func(pl *Plan) { pl.Primaries, pl.Replicas = 3, 2 }},
-	"first-record":   {rule: core.AblateFirstRecord, from: 190, kinds: []faultKind{faultCut, faultCutBoth, faultSplit, faultPause, faultReplicate, faultCrashEmpty, faultFailover}, within: 300, shape: oneShard},
-	"no-fence": {rule: core.AblateNoFence, from: 60, kinds: []faultKind{faultFailover}, within: 150, tune: calmNet, shape: script(nil,
+	"any-replica":    {rule: core.RuleEligible, from: 6, kinds: []faultKind{faultCrashEmpty, faultCrashStale, faultPause, faultIsolate, faultReplicate}, within: 300},
+	"no-incarnation": {rule: core.RuleIncarnation, kinds: []faultKind{faultCrashEmpty, faultCrashStale}, within: 300},
+	"first-record":   {rule: core.RuleNewestRecord, from: 190, kinds: []faultKind{faultCut, faultCutBoth, faultSplit, faultPause, faultReplicate, faultCrashEmpty, faultFailover}, within: 300, shape: oneShard},
+	"no-fence": {rule: core.RuleFence, from: 60, kinds: []faultKind{faultFailover}, within: 150, tune: calmNet, shape: script(nil,
 		// The heir n3 does not reach the voters while n0, which has given its lease back, is started anew. Later it does, and
 		// n0 does not any more.
 		step{0, faultCutBoth, 3, 1, 150, 0}, step{0, faultCutBoth, 3, 2, 150, 0}, step{0, faultFailover, 3, 0, 1, 0},
 		step{25, faultCrash, 0, 0, 2, 0}, step{26, faultCutBoth, 0, 3, 600, 0}, step{140, faultIsolate, 0, 1, 300, 0})},
-	"nolease-wait":   {rule: core.AblateNoLeaseWait, kinds: []faultKind{faultCut, faultCutBoth, faultIsolate, faultForce}, within: 300},
-	"no-lease-check": {rule: core.AblateNoLeaseCheck, kinds: []faultKind{faultIsolate, faultSplit, faultPause}, within: 300},
-	"lease-from-receipt": {rule: core.AblateLeaseFromReceipt, kinds: []faultKind{faultClog}, within: 20, tune: calmNet, shape: script(nil,
+	"nolease-wait":   {rule: core.RuleLeaseWait, kinds: []faultKind{faultCut, faultCutBoth, faultIsolate, faultForce}, within: 300},
+	"no-lease-check": {rule: core.RuleLeaseCheck, kinds: []faultKind{faultIsolate, faultSplit, faultPause}, within: 300},
+	"lease-from-receipt": {rule: core.RuleLeaseFromRequest, kinds: []faultKind{faultClog}, within: 20, tune: calmNet, shape: script(nil,
 		// The voters' last answers are long under way, and by then nothing of the primary n0 gets out any
 		// more: they will have voted for n3, whom it does not hear, before its lease from the receipt ends.
 		step{0, faultCutBoth, 0, 3, 700, 0}, step{120, faultClog, 0, 1, 100, 0}, step{120, faultClog, 0, 2, 100, 0},
 		step{165, faultCut, 0, 1, 300, 0}, step{165, faultCut, 0, 2, 300, 0}, step{165, faultCut, 0, 4, 300, 0}, step{165, faultCut, 0, 5, 300, 0})},
-	"noquarantine":      {rule: core.AblateNoQuarantine, kinds: []faultKind{faultCrash}, within: 50, shape: script(leaseHolderCutOff, step{170, faultCrash, 1, 0, 5, 0}, step{171, faultCrash, 2, 0, 5, 0})},
-	"nofsync-promise":   {rule: core.AblateNoPromiseSave, kinds: []faultKind{faultCrash, faultCutBoth, buggifyVote, faultForce}, within: 300},
-	"nofsync-record":    {rule: core.AblateNoRecordSave, kinds: []faultKind{faultCrash, faultFailover, buggifyAccept}, within: 300},
-	"voter-accepts-old": {rule: core.AblateVoterAcceptsOld, kinds: []faultKind{faultCut, faultCutBoth, faultSplit, faultFailover, faultForce, faultPause, faultCrashEmpty}, within: 300, tune: slowNet, shape: oneShard},
-	"no-freeze":         {rule: core.AblateNoFreeze, kinds: []faultKind{faultVoters, faultForce, faultFailover, faultPause}, within: 300},
-	"no-copy":           {rule: core.AblateNoCopy, kinds: []faultKind{faultVoters, faultForce, faultFailover}, within: 300},
-	"install-noquarantine": {rule: core.AblateInstallNoQuarantine, kinds: []faultKind{faultVoters}, within: 150, shape: script(nil,
+	"noquarantine":      {rule: core.RuleQuarantine, kinds: []faultKind{faultCrash}, within: 50, shape: script(leaseHolderCutOff, step{170, faultCrash, 1, 0, 5, 0}, step{171, faultCrash, 2, 0, 5, 0})},
+	"nofsync-promise":   {rule: core.RulePromiseSave, kinds: []faultKind{faultCrash, faultCutBoth, buggifyVote, faultForce}, within: 300},
+	"nofsync-record":    {rule: core.RuleRecordSave, kinds: []faultKind{faultCrash, faultFailover, buggifyAccept}, within: 300},
+	"voter-accepts-old": {rule: core.RuleKeepPromise, kinds: []faultKind{faultCut, faultCutBoth, faultSplit, faultFailover, faultForce, faultPause, faultCrashEmpty}, within: 300, tune: slowNet, shape: oneShard},
+	"no-freeze":         {rule: core.RuleFreeze, kinds: []faultKind{faultVoters, faultForce, faultFailover, faultPause}, within: 300},
+	"no-copy":           {rule: core.RuleInheritRegisters, kinds: []faultKind{faultVoters, faultForce, faultFailover}, within: 300},
+	"install-noquarantine": {rule: core.RuleInheritLeases, kinds: []faultKind{faultVoters}, within: 150, shape: script(nil,
 		// The primary is no voter, so that the set can be replaced quickly while it is away.
 		step{0, faultVoters, 1, 0, 5, 0b010110}, step{150, faultCutBoth, 0, 3, 600, 0},
 		step{400, faultIsolate, 0, 1, 300, 0}, step{410, faultVoters, 1, 0, 5, 0b111000})},
-	"no-version": {rule: core.AblateNoVersion, kinds: []faultKind{faultVoters}, within: 150, shape: script(nil,
+	"no-version": {rule: core.RuleVersion, kinds: []faultKind{faultVoters}, within: 150, shape: script(nil,
 		// n4 leaves the set without hearing of it and is heard by the primary alone, which reaches n1
 		// again for a moment: one voter of each version makes a majority of the old one.
 		step{0, faultVoters, 1, 0, 5, 0b010110}, step{290, faultCutBoth, 0, 3, 900, 0},
 		step{300, faultCutBoth, 4, 1, 900, 0}, step{300, faultCutBoth, 4, 2, 900, 0}, step{300, faultCutBoth, 4, 3, 900, 0},
 		step{300, faultCutBoth, 4, 5, 900, 0}, step{300, faultCutBoth, 0, 2, 900, 0}, step{300, faultCutBoth, 0, 5, 900, 0},
 		step{300, faultCutBoth, 0, 1, 35, 0}, step{305, faultVoters, 1, 0, 5, 0b100110})},
-	"no-cluster-id": {rule: core.AblateNoClusterID, kinds: []faultKind{faultSoftReset, faultForeign, faultBump, faultFailover, faultForce}, within: 300, shape: func(pl *Plan) { pl.Foreign = true }},
-	"no-ban":        {rule: core.AblateNoBan, kinds: []faultKind{faultForget, faultCutBoth, faultPause}, within: 300},
-	"found-anew":    {rule: core.AblateFoundAnew, from: 7, kinds: []faultKind{faultFounder}, within: 100, run: RunFounders, shape: unheardInstall},
-	"shrink-early":  {rule: core.AblateShrinkEarly, kinds: []faultKind{faultCut, faultCutBoth, faultIsolate, faultSplit, faultReplStall, faultPause}, within: 300, tune: strictly},
-	"expand-behind": {rule: core.AblateExpandBehind, from: 30, kinds: []faultKind{faultReplStall, faultCrash, faultCrashEmpty, faultPause, faultCutBoth}, within: 300, tune: strictly},
-	"cold-silence": {rule: core.AblateColdSilence, kinds: []faultKind{faultCrash}, within: 20, seenAs: staleCopyWon, tune: strictly, shape: script(othersRestart,
+	"no-cluster-id": {rule: core.RuleClusterID, kinds: []faultKind{faultSoftReset, faultForeign, faultBump, faultFailover, faultForce}, within: 300, shape: func(pl *Plan) { pl.Foreign = true }},
+	"no-ban":        {rule: core.RuleBan, kinds: []faultKind{faultForget, faultCutBoth, faultPause}, within: 300},
+	"found-anew":    {rule: core.RuleKeepProposal, from: 7, kinds: []faultKind{faultFounder}, within: 100, run: RunFounders, shape: unheardInstall},
+	"shrink-early":  {rule: core.RuleRemovalChosen, kinds: []faultKind{faultCut, faultCutBoth, faultIsolate, faultSplit, faultReplStall, faultPause}, within: 300, tune: strictly},
+	"expand-behind": {rule: core.RuleCatchUp, from: 30, kinds: []faultKind{faultReplStall, faultCrash, faultCrashEmpty, faultPause, faultCutBoth}, within: 300, tune: strictly},
+	"cold-silence": {rule: core.RuleSilentMembers, kinds: []faultKind{faultCrash}, within: 20, seenAs: staleCopyWon, tune: strictly, shape: script(othersRestart,
 		// The primary n0 loses its data, and its replica n3 returns last.
 		step{100, faultCrash, 3, 0, 590, 0}, step{100, faultCrashEmpty, 0, 0, 10, 0})},
-	"keep-discarded": {rule: core.AblateKeepDiscarded, kinds: []faultKind{faultCrash, faultPause, faultIsolate, faultFailover, faultForce}, within: 300, tune: strictly},
-	"no-slot-fence":  {rule: core.AblateNoSlotFence, kinds: []faultKind{faultClog, faultSlowFsync}, within: 100, seenAs: "told write lost", tune: func(p *Params) { strictly(p); migrating(p) }},
-	"no-slot-ballot": {rule: core.AblateNoSlotBallot, from: 8, kinds: []faultKind{faultRaceSlots}, within: 150, tune: quickVoters},
+	"keep-discarded": {rule: core.RuleDiscard, kinds: []faultKind{faultCrash, faultPause, faultIsolate, faultFailover, faultForce}, within: 300, tune: strictly},
+	"no-slot-fence":  {rule: core.RuleSlotFence, kinds: []faultKind{faultClog, faultSlowFsync}, within: 100, seenAs: "told write lost", tune: func(p *Params) { strictly(p); migrating(p) }},
+	"no-slot-ballot": {rule: core.RuleSlotBallot, from: 8, kinds: []faultKind{faultRaceSlots}, within: 150, tune: quickVoters},
 }
 
 // step is a fault of a script; times in hundredths of T.
@@ -156,11 +151,8 @@ func planFor(a ablation, seed uint64, off bool) Plan {
 		if a.tune != nil {
 			a.tune(p)
 		}
-		if a.legacy {
-			p.Omit = core.RuleFeatures2
-		}
 		if off {
-			p.Ablate = a.rule
+			p.Omit = a.rule
 		}
 	})
 	if a.shape != nil {
@@ -177,14 +169,10 @@ func planFor(a ablation, seed uint64, off bool) Plan {
 	return pl
 }
 
-// Each protecting rule of core is switched off in turn: a checker must see it.
+// Each rule is switched off in turn, and a checker must see it. TestRulesBite has the other rules, and checks that none is left out.
 func TestAblationsBite(t *testing.T) {
-	names, bits := core.Ablations()
-	for i, name := range names {
+	for name, a := range ablations {
 		t.Run(name, func(t *testing.T) {
-			a, ok := ablations[name]
-			require.True(t, ok, "a rule without a test")
-			require.Equal(t, bits[i], a.rule)
 			run := a.run
 			if run == nil {
 				run = func(pl Plan, _ bool) Result { return Run(pl) }

@@ -321,7 +321,7 @@ func (c *checker) based(p *proc, r *bus.Rec) {
 			want[x] = true
 		}
 	}
-	ok := len(want) == len(r.ISR) || !p.electsAsLegacy() // at level 2 the set keeps only the members that have reported
+	ok := true // the set keeps only the members that have reported, so it may be smaller
 	for _, x := range r.ISR {
 		ok = ok && want[x]
 	}
@@ -412,9 +412,6 @@ func (c *checker) record(p *proc, r *bus.Rec) {
 	}
 	if len(r.ISR) == 0 || !r.Has(r.Primary) {
 		w.violated("set without its primary", "%s of shard %s", at(r), r.Shard.Short())
-	}
-	if p.legacy() && r.Primary.ID == p.id {
-		p.legacyEpoch = r.Epoch
 	}
 	k := recKey{r.Shard, r.Epoch, r.Seq}
 	defer c.cloned.note(p, k)
@@ -727,7 +724,7 @@ func (c *checker) won(p *proc, ev core.Event) {
 			q.keepsFor = 0
 		}
 	case old == nil || old == p:
-	case why == bus.VoteHandover && !p.electsAsLegacy():
+	case why == bus.VoteHandover:
 		old.keepsFor = rec.Epoch
 	case why == bus.VoteSilence && w.p.quiet() && old.serves() && c.calm(old, calm) && c.calmVoters(p, calm) && c.calm(p, calm): // 19
 		w.violated("needless election", "%s wins epoch %d of shard %s while %s serves undisturbed", p, rec.Epoch, rec.Shard.Short(), old)

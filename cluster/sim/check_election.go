@@ -39,14 +39,12 @@ func (c *checker) judge(p *proc, rec *bus.Rec) {
 	}
 	round.judged, p.claimedAt = true, c.w.now
 	lacking := slices.DeleteFunc(p.data.lacks(c.last[rec.Shard]), func(x *write) bool { return c.removalDiscarded(p, rec.Shard, x) })
-	if x := firstOwed(lacking); x != nil && !c.w.p.waives(p) {
+	if x := firstOwed(lacking); x != nil {
 		objection, name := "", staleCopyWon
 		for i := range bases {
 			l := loss{c, p, &bases[i], x}
 			if l.cannotOrderUnmarkedFiles() {
 				name = unmarkedFiles
-			} else if l.cannotDetectAbandonedFiles() {
-				name = abandonedFiles
 			}
 			objection = l.objection()
 			if objection == "" {
@@ -98,17 +96,6 @@ func (c *checker) takeoverProposed(shard bus.ShardID, p *proc, key int, val uint
 	})
 }
 
-// waives reports whether a run with two releases accepts any result of the winner's election. Release 0.3.0 keeps its
-// promises only in handovers, and in strict mode while a member is intact.
-func (p *Params) waives(winner *proc) bool {
-	why := winner.round.reason
-	return p.upgrading && winner.electsAsLegacy() && why != bus.VoteHandover && (!p.Strict || why == bus.VoteCold)
-}
-
-func (p *proc) electsAsLegacy() bool {
-	return p.legacy() || p.view != nil && !p.view.Supports(bus.FeatureLevel2)
-}
-
 // objection returns why the write must survive, or "".
 func (l loss) objection() string {
 	why, strict := l.winner.round.reason, l.w.p.Strict
@@ -147,27 +134,13 @@ func (l loss) objection() string {
 // unordered reports whether nothing shows that q's copy is newer than the winner's, in a cold start after an upgrade from 0.3.0:
 // neither has a marker, and neither names the other's replication ID. A loading node knows only the one ID of its files. The files
 // of members are ordered by offset.
-//
-// An outdated marker counts as none, because newer files without a marker then look like files from before the upgrade.
 func (l loss) unordered(q *proc) bool {
 	a, b := &l.winner.data, &q.data
 	if _, member := l.base.HasID(q.id); member && b.offset > a.offset {
 		return false
 	}
 	related := a.replid == b.replid || a.replid == b.replid2 && q.up && q.srv.loaded || a.replid2 == b.replid
-	return l.w.p.upgrading && l.winner.round.reason == bus.VoteCold && (a.isUnmarked() || l.outdatedMarker()) && b.isUnmarked() && !related
-}
-
-// outdatedMarker reports whether the winner is the last primary, and its marker precedes a term of release 0.3.0.
-func (l loss) outdatedMarker() bool {
-	return l.winner.id == l.base.Primary.ID && l.markerPrecedesLegacyTerm()
-}
-
-// markerPrecedesLegacyTerm reports whether a node of release 0.3.0 has led the shard in a later epoch than that of the winner's marker.
-func (l loss) markerPrecedesLegacyTerm() bool {
-	marker := l.winner.data.marker.Marker
-	ledSince := func(p *proc) bool { return p.legacyEpoch > marker.Epoch }
-	return !marker.IsZero() && slices.ContainsFunc(l.w.shardOf(l.winner), ledSince)
+	return l.w.p.upgrading && l.winner.round.reason == bus.VoteCold && a.isUnmarked() && b.isUnmarked() && !related
 }
 
 // givesUpCache reports whether the winner may take over from the async primary q, because q keeps no files and cannot serve.

@@ -232,7 +232,6 @@ func (d *dataset) apply(o op) {
 	switch {
 	case o.marker != nil:
 		d.marker, d.unmarked = *o.marker, 0
-		d.readMarker()
 	case o.unit != nil:
 		d.applyUnit(o.unit)
 	case o.key >= 0:

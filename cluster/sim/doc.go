@@ -25,7 +25,7 @@
 //   - check_writes.go, check_election.go: which writes each copy holds, and which an election may give up
 //   - operate.go, availability.go: random maintenance and its invariants
 //   - harsh.go: slow disks, long loads, partial partitions, rollbacks and clones during maintenance
-//   - outage.go: outages of a shard or of all nodes, rolling upgrades and rollbacks
+//   - outage.go: outages of a shard or of all nodes, and an upgrade from files without markers
 //   - steer.go: faults at moments of change
 //   - seeded.go: nodes with cluster-seeds, which form and heal their cluster by themselves
 //   - shrink.go: minimizing a failure
@@ -105,9 +105,6 @@
 //   - Every node that holds it has been silent for 2 T, and none must be awaited: a keeper, a member in strict mode, or
 //     the last primary in async mode unless the validity factor is 0.
 //   - In a cold start after an upgrade from 0.3.0, neither copy has a marker, and their replication IDs are unrelated.
-//
-// The election of release 0.3.0 breaks this rule (TestOutagesNeedOrderedCopies). While an upgrade run has a node of that
-// release, the rule applies only to planned restarts, to handovers and to intact members in strict mode.
 //
 // # Convergence
 //

@@ -66,12 +66,10 @@ const (
 	faultTwin
 	// Whoever founds the cluster next stops at one of the steps of that. Only formations know it.
 	faultFounder
+	// The calls on the disk wait, for Dur or until the faults end. Only the plans of hung_test.go draw it.
+	faultHungDisk
 	faultKinds
 )
-
-// faultHungDisk makes the calls on the disk wait, for Dur or until the faults end. Only the plans of hung_test.go draw it. It is not
-// counted in faultKinds, which is the length of the released field Params.On.
-const faultHungDisk = faultKinds
 
 var faultNames = [...]string{
 	"crash", "crash-stale", "crash-empty", "crash-lost", "host-dies", "pause", "slow-cpu", "slow-fsync", "no-space", "torn-tail", "bit-flip",

@@ -71,9 +71,9 @@ func (s *server) runSaves() {
 	})
 }
 
-// saveSoon saves after a promotion or a full sync. Release 0.3.0 waits for the next save point.
+// saveSoon saves after a promotion or a full sync.
 func (s *server) saveSoon() {
-	if s.p.w.p.persistence != memoryOnly && !s.p.legacy() {
+	if s.p.w.p.persistence != memoryOnly {
 		s.saves.wanted++
 		s.save()
 	}
@@ -117,7 +117,7 @@ func (p *proc) exit(save bool) {
 	s, d := p.srv, &p.data
 	s.step(shard.Stop{})
 	final := bus.Position{Marker: d.marker.Marker, Offset: d.lastWrite}
-	if a := s.step(shard.Stopped{Changes: d.changes, Offset: d.offset, Final: final, Saved: save}).Admin; a != nil && !p.legacy() {
+	if a := s.step(shard.Stopped{Changes: d.changes, Offset: d.offset, Final: final, Saved: save}).Admin; a != nil {
 		tok := p.admin(*a)
 		p.w.until(core.Second, func() bool { _, answered := p.replies[tok]; return answered })
 		p.w.run(50 * ms) // the announcement leaves
@@ -132,17 +132,14 @@ func (p *proc) exit(save bool) {
 }
 
 // isCache reports whether p tells the voters that it keeps no files.
-func (p *proc) isCache() bool { return p.w.p.persistence == memoryOnly && !p.legacy() }
-
-// legacy reports whether p runs release 0.3.0, which neither writes nor reads markers.
-func (p *proc) legacy() bool { return p.cfg.Omit&core.RuleFeatures2 != 0 }
+func (p *proc) isCache() bool { return p.w.p.persistence == memoryOnly }
 
 // isUnmarked reports whether a copy has a replication history, but no marker.
 func (d *dataset) isUnmarked() bool { return d.offset > 0 && d.marker.Marker.IsZero() }
 
-// readMarker drops the marker if the process does not understand it.
-func (d *dataset) readMarker() {
-	if d.p.legacy() {
-		d.marker, d.unmarked = bus.ShardMarker{}, 0
-	}
+// dropMarkers removes the markers from the files of a stopped node.
+func (p *proc) dropMarkers() {
+	p.data.marker, p.data.unmarked = bus.ShardMarker{}, 0
+	p.files.snapshot = new(*p.files.snapshot)
+	p.files.snapshot.marker, p.files.snapshot.unmarked = bus.ShardMarker{}, 0
 }

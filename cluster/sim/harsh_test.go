@@ -36,17 +36,17 @@ func TestRulesBite(t *testing.T) {
 		{"site-proof", core.RuleSiteProof, operator.restartPrimary, "slow restart"},
 		{"probation", core.RuleProbation, operator.cloneShard, "unavailable"},
 		{"resume", core.RuleResume, operator.rollBack, "told write lost"},
-		{"validity", core.RuleValidity, operator.outliveReplica, "stale copy won"},
 		{"full-sync", core.RuleFullSync, operator.crashInFullSync, "stale copy won"},
-		{"foreign-copy", core.RuleForeignCopy, operator.moveReplica, "stale copy won"},
 		{"save-count", core.RuleSaveCount, operator.rollBack, "register went back"},
 		{"preference", core.RulePreference, operator.outageWithSavedReplica, staleCopyWon},
 		{"keepers", core.RuleKeepers, operator.outageAfterHandover, staleCopyWon},
 		{"clean-stop", core.RuleCleanStop, operator.stopAhead, staleCopyWon},
 	}
-	const legacyRules = core.RuleValidity | core.RuleForeignCopy              // they matter only without markers
 	skip := map[core.Rule]uint64{core.RuleResume: 29, core.RuleSaveCount: 43} // seeds that have shown no violation
-	covered := core.RuleSeedsAccept | core.RuleFeatures2                      // TestSeedsMustAcceptTheFirstVoters, TestOutagesNeedOrderedCopies
+	covered := core.RuleSeedsAccept | core.RuleForeignCopy                    // TestSeedsMustAcceptTheFirstVoters, and a test in core
+	for _, a := range ablations {
+		covered |= a.rule
+	}
 	for _, c := range scenarioRules {
 		covered |= c.rule
 	}
@@ -54,9 +54,6 @@ func TestRulesBite(t *testing.T) {
 		covered |= c.rule
 		t.Run(c.name, func(t *testing.T) {
 			run := func(seed uint64, omit core.Rule) *Violation {
-				if c.rule&legacyRules != 0 {
-					omit |= core.RuleFeatures2
-				}
 				o := harshCluster(seed, omit)
 				c.fault(o)
 				return o.w.bad
@@ -71,7 +68,7 @@ func TestRulesBite(t *testing.T) {
 			t.Fatal("no invariant breaks without the rule")
 		})
 	}
-	require.Equal(t, core.RuleCleanStop<<1-1, covered, "a rule has no test")
+	require.Equal(t, core.AllRules, covered, "a rule has no test")
 }
 
 // Slow voters accept a primary's higher epoch after it has abandoned that round. Its next round builds on that record.

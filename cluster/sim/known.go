@@ -15,12 +15,11 @@ const (
 	diedBeforeJoin = "a shard waits for a primary that died before its replica joined the in-sync set"
 	outlivedBan    = "a forgotten node is listed again because the members that banned it have restarted"
 	unmarkedFiles  = "files without a marker, as of release 0.3.0, won a cold start"
-	abandonedFiles = "files that a primary of release 0.3.0 had superseded won a cold start against files without a marker"
 )
 
 // known reports whether the violation has a recognized cause.
 func (v *Violation) known() bool {
-	return slices.Contains([]string{inheritedFloor, diedBeforeJoin, outlivedBan, unmarkedFiles, abandonedFiles}, v.Name)
+	return slices.Contains([]string{inheritedFloor, diedBeforeJoin, outlivedBan, unmarkedFiles}, v.Name)
 }
 
 // outageName names the violation of unserved slots. It is a known failure only if that explains every shard without a primary.
@@ -101,20 +100,6 @@ func (l loss) cannotOrderUnmarkedFiles() bool {
 		outranked := winnerListed && own.offset >= q.data.offset
 		forked := !listed && q.data.isUnmarked() && q.data.replid != own.replid
 		return l.survives(q) && !outranked && !forked
-	})
-}
-
-// cannotDetectAbandonedFiles reports whether the winner of a cold start has marked files from before the term of a primary of
-// release 0.3.0, and every copy with the write has no marker and no higher offset. Those copies then look like files from before the
-// upgrade. Without keepers, the election ignores an old marker if the last primary's files have none, so that case is not excused.
-func (l loss) cannotDetectAbandonedFiles() bool {
-	own := &l.winner.data
-	if !l.w.p.upgrading || l.winner.round.reason != bus.VoteCold || !l.markerPrecedesLegacyTerm() || len(l.base.Keepers) == 0 {
-		return false
-	}
-	return !slices.ContainsFunc(l.w.replicasOf(l.winner), func(q *proc) bool {
-		outranked := q.data.isUnmarked() && own.offset >= q.data.offset
-		return l.survives(q) && !outranked
 	})
 }
 

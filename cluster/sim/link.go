@@ -169,7 +169,6 @@ func (d *dataset) fullSync(l *feed) {
 		}
 		p.srv.monitor.dataReplaced()
 		p.srv.monitor.changed()
-		d.readMarker()
 		d.replid2, d.second, d.changes = id2, second, d.changes+1
 		d.synced, d.damaged, d.unpositioned = true, false, false
 		l.up, l.heard, p.linkedAt = true, w.now, w.now
@@ -188,7 +187,7 @@ func (d *dataset) fullSync(l *feed) {
 // membership first, and acknowledges nothing until the rewrite ends.
 func (d *dataset) awaitBase(l *feed) {
 	p := d.p
-	if !p.w.p.FsyncAlways || p.w.p.persistence == memoryOnly || p.legacy() || !d.baseless && l.id%2 == 0 {
+	if !p.w.p.FsyncAlways || p.w.p.persistence == memoryOnly || !d.baseless && l.id%2 == 0 {
 		return
 	}
 	if !d.baseless && !d.damaged {

@@ -22,7 +22,6 @@ const (
 	noConfiguration lossCause = "no configuration"
 	emptyState      lossCause = "empty state" // the other form of noConfiguration; the survivors' state is provisional
 	forgottenVoter  lossCause = "forgotten voter"
-	offlineOldVoter lossCause = "offline voter of level 1"
 	newEra          lossCause = "new era"
 )
 
@@ -154,15 +153,13 @@ func (l *lossRun) fail(kind shared.Kind, away *proc) {
 	case noConfiguration, emptyState:
 	case forgottenVoter:
 		l.remove(l.voter)
-	case offlineOldVoter:
-		w.shared.rolledBack = l.voter
 	case newEra:
 		w.run(3 * w.p.T)
 		l.call(l.successor, core.Admin{Kind: core.AdminRecover})
 	}
 }
 
-// dropVoters restarts nodes as after a rollback to release 0.3.0, or without their file.
+// dropVoters restarts nodes with a file of release 0.3.0, which lists no voters, or without their file.
 func (l *lossRun) dropVoters(nodes []*proc) {
 	for _, p := range nodes {
 		p.crash(keepAll, 0, false)
@@ -202,7 +199,6 @@ func (l *lossRun) awaitFailovers() {
 // reunite starts the stopped nodes with their old state. The former voter is the last, so that it grants no lease in the old era.
 func (l *lossRun) reunite() {
 	l.t.Helper()
-	l.w.shared.rolledBack = nil
 	l.setHolders(nil)
 	for _, p := range l.stopped {
 		if p != l.voter {
@@ -222,7 +218,7 @@ func (l *lossRun) reunite() {
 // TestLostSharedChange is the matrix of the causes of a loss and the kinds of state.
 func TestLostSharedChange(t *testing.T) {
 	t.Parallel()
-	for _, cause := range []lossCause{noConfiguration, emptyState, forgottenVoter, offlineOldVoter, newEra} {
+	for _, cause := range []lossCause{noConfiguration, emptyState, forgottenVoter, newEra} {
 		for _, s := range lossScenarios {
 			for seed := *simSeed; seed < *simSeed+uint64(seedCount(10, 1)); seed++ {
 				t.Run(fmt.Sprintf("%s/%s/%d", cause, s.name, seed), func(t *testing.T) { s.run(t, seed, cause) })

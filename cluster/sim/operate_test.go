@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -30,10 +29,10 @@ func TestOperationsWithAReplicaThatMissedAFailover(t *testing.T) {
 
 // operated replaces a drawn plan by an operator's, keeping the rule that is switched off.
 func operated(pl *Plan) {
-	ablate := pl.params().Ablate
+	ablate := pl.params().Omit
 	*pl = OperatorPlan(pl.Seed)
 	tune := pl.Tune
-	pl.Tune = func(p *Params) { tune(p); p.Ablate = ablate }
+	pl.Tune = func(p *Params) { tune(p); p.Omit = ablate }
 }
 
 // sixNodes forms three shards; node i+3 replicates node i.
@@ -84,23 +83,4 @@ func TestStrictNodeLeavesTheInSyncSetBeforeItStops(t *testing.T) {
 		require.Nil(t, o.w.bad)
 		require.True(t, o.w.replicasOf(p)[0].srv.commits.Alone())
 	}
-}
-
-func TestProtocolFollowsTheOldestMember(t *testing.T) {
-	o := sixNodes(t, func(p *Params) { p.Ablate = core.AblateStaticVoters })
-	w := o.w
-	for _, p := range w.procs {
-		require.Equal(t, bus.Protocol1, p.view.Protocol)
-		p.crash(keepAll, 0, false)
-		p.cfg.Ablate = 0
-		p.start(true)
-		require.True(t, w.requireAvailable(w.p.T, true), "%v", w.bad)
-	}
-	require.Equal(t, bus.Protocol2, w.procs[0].view.Protocol)
-
-	old := o.join(w.procs[0])
-	require.Equal(t, bus.Protocol1, w.procs[0].view.Protocol)
-	o.remove(old)
-	require.True(t, w.requireAvailable(w.p.T, true), "%v", w.bad)
-	require.Equal(t, bus.Protocol2, w.procs[0].view.Protocol)
 }

@@ -39,27 +39,23 @@ func runOutages(pl Plan, traced bool) Result {
 	return o.w.result()
 }
 
-// runUpgrade replaces release 0.3.0 node by node, and may roll back and upgrade again. Outages interrupt it.
-func runUpgrade(pl Plan, traced bool) Result {
-	o := beginOperations(pl.with(func(p *Params) { p.Omit, p.upgrading = core.RuleFeatures2, true }), traced)
+// runColdUpgrade stops all nodes, and starts them from files without markers, as after an upgrade from release 0.3.0 or a move from
+// Redis. Further outages find some of those files still in place.
+func runColdUpgrade(pl Plan, traced bool) Result {
+	o := beginOperations(pl.with(func(p *Params) { p.upgrading = true }), traced)
 	w := o.w
-	for _, omit := range []core.Rule{0, core.RuleFeatures2, 0}[:1+o.r.n(3)] {
-		lost := w.counts.LostWrites
-		for _, p := range o.shuffled(w.procs) {
-			o.stop(p)
-			p.cfg.Omit = omit
-			o.recover()
-			if w.counts.LostWrites > lost {
-				w.violated(writeLost, "the planned restart of %s has lost acknowledged writes", p)
-			}
-			if o.r.pct(10) {
-				o.outage()
-				lost = w.counts.LostWrites
-			}
+	o.divergeOften(w.shardOf(pick(o.r, w.procs...)))
+	crashes := o.r.pct(70)
+	for _, p := range o.shuffled(w.procs) {
+		if crashes {
+			p.kill(true)
+		} else if p.up {
+			p.exit(true)
 		}
-		if !w.until(w.p.T, func() bool { return w.procs[0].electsAsLegacy() == (omit != 0) }) {
-			w.violated("not converged", "the feature level does not follow the nodes' release")
-		}
+		p.dropMarkers()
+	}
+	o.failAndRestart(w.procs)
+	for i := 0; i < 2 && w.bad == nil; i++ {
 		o.outage()
 	}
 	return w.result()
@@ -74,13 +70,17 @@ func (o operator) shuffled(ps []*proc) (out []*proc) {
 
 // outage is one round of faults, an outage and the recovery.
 func (o operator) outage() {
+	shard := o.w.shardOf(pick(o.r, o.w.procs...))
+	o.divergeOften(shard)
+	o.failAndRestart(shard)
+}
+
+func (o operator) divergeOften(shard []*proc) {
 	w := o.w
-	shard := w.shardOf(pick(o.r, w.procs...))
 	for range o.r.n(5) {
 		o.diverge(shard)
 		w.run(pick(o.r, w.p.T/50, w.p.T/4, 2*w.p.T))
 	}
-	o.failAndRestart(shard)
 }
 
 // failAndRestart fails the nodes, or the whole cluster, and starts all but one in any order.
@@ -99,7 +99,7 @@ func (o operator) failAndRestart(nodes []*proc) {
 			w.run(pick(o.r, 0, 0, w.p.T/10, w.p.T/2, 3*w.p.T))
 		}
 	}
-	if w.bad == nil && !slices.ContainsFunc(w.procs, (*proc).legacy) { // after a violation, no process finishes its start
+	if w.bad == nil { // after a violation, no process finishes its start
 		o.requireProgress()
 	}
 	o.recover()

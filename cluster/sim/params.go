@@ -41,7 +41,7 @@ type Params struct {
 	AutoVoters             bool
 	FullCoverage           bool
 	ReplicaMigration       bool
-	ColdGrace              core.Mono
+	ColdGrace              core.Mono // what the checks allow for a cold start
 	MeshLimit              int
 	FaultEvery             core.Mono
 	On                     [faultKinds]bool // the fault kinds of this seed
@@ -64,11 +64,10 @@ type Params struct {
 	readers                bool      // replicas prove which slots they may serve; needs Migrations
 	keyGroups              bool      // those changes are of the key groups
 	ablateGroups           groupsRule
-	sharedLegacy           int  // the number of nodes that treat it as release 0.3.0 does
-	upgrading              bool // nodes change between this release and 0.3.0
+	ablateJointConsensus   bool // the shared state ignores changes of the voters
+	upgrading              bool // the data files may lack markers, as after a cold upgrade from 0.3.0
 	// Rules that are switched off, by tests only.
 	Omit           core.Rule
-	Ablate         core.Ablation
 	ablateMove     protocol.Rule
 	ablateShard    shard.Rule
 	ablateUnit     txn.Rule
@@ -156,11 +155,11 @@ func (p *Params) config(i int) core.Config {
 	c.Port, c.CPort = 7000, 17000
 	c.NodeTimeout = p.T
 	c.FullCoverage, c.ReplicaMigration, c.AutoVoters = p.FullCoverage, p.ReplicaMigration, true
-	c.ColdGrace, c.MeshLimit = p.ColdGrace, p.MeshLimit
+	c.MeshLimit = p.MeshLimit
 	c.MaxDataAge = p.MaxDataAge
 	c.AutoVoters = p.AutoVoters
 	c.Strict, c.Endpoint = p.Strict, p.Units || p.sharedState
-	c.Ablate, c.Omit, c.AsyncSaves = p.Ablate, p.Omit, true
+	c.Omit, c.AsyncSaves = p.Omit, true
 	return c
 }
 

@@ -83,7 +83,6 @@ type proc struct {
 	touched                    core.Mono // last time a fault was felt here
 	sent                       uint64
 	epoch                      uint64 // greatest epoch it has saved
-	legacyEpoch                uint64 // the last epoch in which it was the primary while it ran release 0.3.0
 	leads                      ledger
 	looked                     bool      // insp is newer than what the checker has compared
 	syncedLife                 int       // the last life in which it replicated or served
@@ -191,7 +190,7 @@ func (p *proc) start(complete bool) {
 	p.insp, p.looked, p.missed = m.Inspect(), true, nil
 	p.lease, p.view, p.rebuiltIn = 0, nil, 0
 	p.sample = p.local()
-	w.log("%s starts, complete %v, legacy %v, marker %v, offset %d of history %x", p, complete, p.legacy(), p.data.marker.Marker, p.data.offset, p.data.replid[:3])
+	w.log("%s starts, complete %v, marker %v, offset %d of history %x", p, complete, p.data.marker.Marker, p.data.offset, p.data.replid[:3])
 	w.check.events(p, &eff) // a voter that is alone may win at once
 	p.outbox = outbox.New(driver{p, p.life})
 	p.queue(eff)

@@ -61,7 +61,6 @@ type reply struct {
 func newServer(p *proc) *server {
 	w, d := p.w, &p.data
 	s := &server{p: p, d: d, life: p.life, r: stream(w.plan.Seed, forServers+uint64(p.i)<<16+uint64(p.life)), marks: make([]int64, len(d.kv))}
-	d.readMarker()
 	if !d.replid.IsZero() && !d.unpositioned {
 		s.files = &shard.Position{ID: d.replid, Offset: d.offset - d.unmarked, Marker: d.marker}
 	}
@@ -263,11 +262,7 @@ func (s *server) require(set core.InSync) {
 
 // setView runs before requests are routed by v.
 func (s *server) setView(v *topology.View) {
-	in := shard.View{Serving: v.Serving, Leading: v.Leading}
-	if !s.p.legacy() {
-		in.Marker = v.Marker
-	}
-	s.step(in)
+	s.step(shard.View{Serving: v.Serving, Leading: v.Leading, Marker: v.Marker})
 	s.monitor.beforeView(v)
 	s.writeMarks(v)
 	s.commits.SetQuorum(commit.OwnQuorum(v))

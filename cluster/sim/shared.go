@@ -33,9 +33,8 @@ type sharedHistory struct {
 	chosen  map[uint64]string // by voter version: the longest log that it has acknowledged
 	refused []string
 
-	// Faults that tests inject to lose a change. The world's goroutine owns them.
-	holders    map[*proc]bool // these nodes exchange no shared state with the others
-	rolledBack *proc          // behaves like release 0.3.0
+	// Tests set holders to lose a change. The world's goroutine owns it.
+	holders map[*proc]bool // these nodes exchange no shared state with the others
 }
 
 func sharedLog(s shared.State) string {
@@ -69,9 +68,6 @@ func newSharedReplica(s *server) *sharedReplica {
 	return r
 }
 
-// ignoresVoters reports whether the node behaves like release 0.3.0, which neither records nor forwards voter configurations.
-func (p *proc) ignoresVoters() bool { return p.i < p.w.p.sharedLegacy || p == p.w.shared.rolledBack }
-
 // separated reports whether the shared state's messages between two nodes are dropped.
 func (h *sharedHistory) separated(p, q *proc) bool { return h.holders[p] != h.holders[q] }
 
@@ -98,12 +94,7 @@ func (r *sharedReplica) step(inputs ...func()) {
 	}
 	if r.view != p.view {
 		r.view, r.members = p.view, shared.MembershipOf(p.view, time.Duration(p.cfg.NodeTimeout), func(id bus.NodeID) bool { return w.shared.separated(p, w.ids[id]) })
-		for i, member := range r.members.Members {
-			if q := w.ids[member.ID]; q != nil && q.ignoresVoters() {
-				r.members.Members[i].NoHandover = true
-			}
-		}
-		if p.ignoresVoters() {
+		if w.p.ablateJointConsensus {
 			r.members.VoterVersion = 0
 		}
 	}
@@ -161,10 +152,6 @@ func (r *sharedReplica) send(out shared.Envelope) {
 		delay = w.net.delay(r.p, to)
 	}
 	peer := to.srv.shared
-	if out.State != nil && to.ignoresVoters() {
-		out.State = new(*out.State)
-		out.State.Voters = nil
-	}
 	to.srv.whenRunning(delay, func() {
 		peer.step(func() {
 			if _, member := peer.view.Find(from); member && peer.view.Cluster == cluster {

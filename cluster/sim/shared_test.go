@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -17,10 +16,10 @@ func sharedPlan(seed uint64) Plan {
 	return pl
 }
 
-// voterChangePlan changes the voters often, between partitions and slow disks. The first legacy nodes behave like release 0.3.0.
-func voterChangePlan(seed uint64, legacy int) Plan {
+// voterChangePlan changes the voters often, between partitions and slow disks.
+func voterChangePlan(seed uint64) Plan {
 	pl := newPlan(seed, 16, func(p *Params) {
-		p.sharedState, p.sharedLegacy, p.Encode, p.FaultEvery = true, legacy, false, p.T/3
+		p.sharedState, p.Encode, p.FaultEvery = true, false, p.T/3
 		p.On = [faultKinds]bool{faultVoters: true, faultSplit: true, faultSlowFsync: true}
 	})
 	oneShard(&pl)
@@ -41,7 +40,7 @@ func TestSharedState(t *testing.T) {
 
 func TestSharedStateFollowsVoterChanges(t *testing.T) {
 	n := seedCount(60, 10)
-	total := runSeeds(t, n, func(seed uint64) Plan { return voterChangePlan(seed, 0) })
+	total := runSeeds(t, n, voterChangePlan)
 	needManySeeds(t)
 	require.Greater(t, total.sharedChanges, uint64(10*n))
 }
@@ -53,23 +52,11 @@ func TestSharedStateProgressesUnderContention(t *testing.T) {
 	require.Greater(t, r.Counts.sharedChanges, uint64(20))
 }
 
-// Release 0.3.0 is safe only while the voters stay the same, so these runs pin them.
-func TestSharedStateWithLegacyMembers(t *testing.T) {
-	n := seedCount(20, 4)
-	total := runSeeds(t, n, func(seed uint64) Plan {
-		pl := voterChangePlan(seed, 1+int(seed%2)).with(func(p *Params) { p.AutoVoters = false })
-		pl.Faults = slices.DeleteFunc(pl.Faults, func(f Fault) bool { return f.Kind == faultVoters })
-		return pl
-	})
-	needManySeeds(t)
-	require.Greater(t, total.sharedChanges, uint64(10*n))
-}
-
 // The search starts at a seed that is known to lose a change.
 func TestSharedStateNeedsJointConsensus(t *testing.T) {
 	for seed := uint64(37); seed < 500; seed++ {
-		if v := Run(voterChangePlan(seed, 3)).Violation; v != nil && v.Name == sharedLost {
-			require.Nil(t, Run(voterChangePlan(seed, 0)).Violation, "seed %d fails with the rule too", seed)
+		if v := Run(voterChangePlan(seed).with(func(p *Params) { p.ablateJointConsensus = true })).Violation; v != nil && v.Name == sharedLost {
+			require.Nil(t, Run(voterChangePlan(seed)).Violation, "seed %d fails with the rule too", seed)
 			t.Logf("seed %d: %.200s", seed, v.Error())
 			return
 		}
@@ -105,7 +92,7 @@ func TestSharedStateAfterPlannedDepartures(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for i := range uint64(seedCount(12, 4)) {
 				seed := *simSeed - 1 + i
-				pl := OperatorPlan(seed).with(func(p *Params) { p.sharedState, p.sharedLegacy = true, int(seed%3) })
+				pl := OperatorPlan(seed).with(func(p *Params) { p.sharedState = true })
 				pl.Primaries, pl.Replicas, pl.Clients = 1, 2, 0
 				o := beginOperations(pl, false)
 				w, primary := o.w, o.choose((*proc).serves)

@@ -233,7 +233,7 @@ func TestPlanText(t *testing.T) {
 
 // Shrinking keeps what breaks and drops what does not.
 func TestShrink(t *testing.T) {
-	pl := newPlan(1, 10, func(p *Params) { p.Ablate = core.AblateNoIncarnation; p.StreamPing = 0 })
+	pl := newPlan(1, 10, func(p *Params) { p.Omit = core.RuleIncarnation; p.StreamPing = 0 })
 	pl.Faults = nil
 	for k := range 12 {
 		kind := faultWallStep

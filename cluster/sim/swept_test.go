@@ -28,7 +28,7 @@ func TestKeptWithTheirParameters(t *testing.T) {
 		"founders": {FounderPlan, RunFounders},
 		"forming":  {FormPlan, RunForming},
 		"lone":     {func(seed uint64) Plan { return planFor(ablations["recall-alone"], seed, false) }, runFaults},
-		"voters":   {func(seed uint64) Plan { return voterChangePlan(seed, 0) }, runFaults},
+		"voters":   {voterChangePlan, runFaults},
 		"groups":   {func(seed uint64) Plan { return keyGroupsPlan(seed, 0) }, runFaults},
 		"harsh":    {HarshPlan, RunOperations},
 		"hung":     {hungDiskPlan, runFaults},
@@ -41,7 +41,6 @@ func TestKeptWithTheirParameters(t *testing.T) {
 		"small":    {smallPlan, runFaults},
 		"twins":    {func(seed uint64) Plan { return planFor(ablations["no-lives"], seed, false) }, runFaults},
 		"units":    {func(seed uint64) Plan { return unitPlan(seed, func(*Params) {}) }, runFaults},
-		"upgrade":  {outagePlan, runUpgrade},
 	} {
 		eachKept(t, "testdata/swept/"+prefix+"-*.plan", func(file string, pl Plan) {
 			pl.Tune = test.draw(pl.Seed).Tune

@@ -93,6 +93,8 @@ type Node struct {
 	Leaving bool
 	// DiskStalled is true if the node has recently reported that it has waited for its disk for a node timeout.
 	DiskStalled bool
+	// Outdated is true if this node ignores the node, because that runs a release from which it cannot upgrade node by node.
+	Outdated bool
 }
 
 // Owns reports whether n owns s.
@@ -201,8 +203,8 @@ type Refusal struct {
 	Count  uint64
 }
 
-// Supports reports whether every member supports a feature level. The result becomes false again if an earlier release
-// joins or a member is rolled back.
+// Supports reports whether every member supports a feature level. The result becomes false again if a node of the previous
+// release joins, or a member is rolled back.
 func (v *View) Supports(level bus.FeatureLevel) bool { return v.FeatureLevel >= level }
 
 // Find returns the index of id in v.Nodes.

@@ -39,7 +39,7 @@ var notAlerted = map[string]string{
 	"node-in-handshake":                onlyInTools,
 	"node-suspected":                   "it ends within seconds, or becomes a failure that fires SextantNodeFailed",
 	"observer-limited":                 onlyInTools,
-	"upgrade-needed":                   onlyInTools,
+	"upgrade-needed":                   "a node that reports it counts the old member as failed, which fires SextantNodeFailed",
 	"peer-unreachable":                 "both nodes serve; it becomes endpoint-cut-off when clients are affected",
 	"reload-failed":                    "the node keeps the old file's contents, and a certificate that runs out has its own alert",
 	"script-needs-one-shard":           advisory,

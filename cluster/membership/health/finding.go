@@ -95,6 +95,7 @@ var (
 	StandbySettings     = Kind{"standby-settings-differ", Warning}
 	ClusterDemoted      = Kind{"cluster-demoted", Warning}
 	ClockSkew           = Kind{"clock-skew", Warning}
+	UpgradeNeeded       = Kind{"upgrade-needed", Warning}
 	UsersDiffer         = Kind{"users-differ", Warning}
 )
 
@@ -108,7 +109,6 @@ var (
 	ZoneHoldsQuorum = Kind{"zone-holds-quorum", Warning}
 	NodeInHandshake = Kind{"node-in-handshake", Warning}
 	ObserverLimited = Kind{"observer-limited", Warning}
-	UpgradeNeeded   = Kind{"upgrade-needed", Warning}
 )
 
 // ShapeDegraded is published by the members of a self-forming cluster that lacks replicas or shards, or could separate copies better.
@@ -130,7 +130,7 @@ var Kinds = []Kind{
 	NodeLoading, NodeCutOff, ReplicaNeverSynced, ReplicaLinkDown, ReplicaSyncing, ReplicaDiverged, ReplicaTooSmall, CertificateExpired,
 	CertificateExpiring, NodeSuspected, NoReplica, PersistenceFailing, SettingsDiffer, UsersDiffer, ElectionWaiting, ShapeDegraded,
 	ArchiveLag, ArchiverFailing, ClockSkew, StandbyLag, StandbySettings, ClusterDemoted, ReplicasBehind, EndpointCutOff, PeerUnreachable,
-	DiskStalled, ProtectedDataHigh,
+	DiskStalled, ProtectedDataHigh, UpgradeNeeded,
 }
 
 // explainedByWait are the kinds whose advice does not apply in a shard with an ElectionWaiting finding, which has the ways out.

@@ -3,6 +3,7 @@ package health
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -123,6 +124,14 @@ func TestUsersAreComparedWithoutRevealingPasswords(t *testing.T) {
 	assert.Equal(t, digest("user a on #aa +get"), digest("user a on #bb +get"))
 	assert.NotEqual(t, digest("user a on #aa +get"), digest("user a on #aa #bb +get"))
 	assert.NotEqual(t, digest("user a on #aa +get"), digest("user a on #aa +set"))
+}
+
+func TestViewNamesAMemberWithAnOutdatedRelease(t *testing.T) {
+	v := &topology.View{Nodes: []topology.Node{{ID: bus.NodeID{1}, IP: "10.0.0.1", Port: 1, Outdated: true}}}
+	findings := Assess(FromView(v, Report{}, 1)).Findings
+	i := slices.IndexFunc(findings, func(f Finding) bool { return f.Kind() == UpgradeNeeded })
+	require.NotEqual(t, -1, i)
+	assert.Contains(t, findings[i].Summary, "node 10.0.0.1:1 runs a release before 0.10.0; upgrade it to")
 }
 
 func TestViewCountsForgottenVoters(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/store/feature"
 )
 
 // FromView describes the cluster as one node sees it, with that node's own report. Nodes do not gossip their write requirements,
@@ -52,6 +53,9 @@ func FromView(v *topology.View, own Report, minCopies int) Cluster {
 		}
 		if m.Replica {
 			m.Primary = n.Primary.String()
+		}
+		if n.Outdated {
+			c.Observed = append(c.Observed, UpgradeNeeded.Findingf(m.ID, "node %s %s", m.Addr, feature.BelowFloor))
 		}
 		if n.DiskStalled {
 			own.StalledDisks = append(own.StalledDisks, m.ID)

@@ -75,7 +75,6 @@ func MembershipOf(v *topology.View, nodeTimeout time.Duration, absent func(bus.N
 		if p := &v.Nodes[i]; !p.Handshake {
 			m.Members = append(m.Members, Member{
 				ID: p.ID, Weight: weights[p.ID], Online: p.Myself || p.Health == topology.Online, Absent: absent(p.ID),
-				Legacy: p.FeatureLevel < bus.FeatureLevel1 && !p.NoAddr && p.PongMs != 0, NoHandover: p.FeatureLevel == bus.FeatureLevel1,
 			})
 		}
 	}

@@ -35,7 +35,7 @@ func QuorumOf(v *topology.View, primary bus.NodeID) (q Quorum) {
 // OwnQuorum is QuorumOf for the node whose view v is, which knows its shard's record.
 func OwnQuorum(v *topology.View) Quorum {
 	q := QuorumOf(v, v.Self)
-	q.Electable, q.Identified = 0, v.Supports(bus.FeatureLevel2)
+	q.Electable, q.Identified = 0, true
 	for _, m := range v.Rec.ISR {
 		if i, known := v.Find(m.ID); m.ID != v.Self && (!known || !v.Nodes[i].Loading) {
 			q.Electable++

@@ -25,7 +25,7 @@ func precedes(a, b string) bool {
 }
 
 func upgradeNeeded(addr, release string) string {
-	return fmt.Sprintf("node %s runs %s; upgrade it to %s first, or stop all nodes and upgrade them together", addr, release, feature.OldestPeer)
+	return fmt.Sprintf("node %s runs %s; %s", addr, release, feature.UpgradeAdvice)
 }
 
 // RequireRelease fails if the node at addr runs a release before oldest. An empty release passes.

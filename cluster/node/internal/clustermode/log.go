@@ -57,6 +57,7 @@ var clusterLines = map[core.EventKind]struct {
 	core.EvStuck:           {logging.Warning, "{Text}"},
 	core.EvEra:             {logging.Warning, "Quorum recovery: {text}"},
 	core.EvMixed:           {logging.Warning, "Configuration mismatch with {node}: {text}"},
+	core.EvOutdated:        {logging.Warning, "Ignoring node {node}: {text}"},
 	core.EvForfeit:         {logging.Warning, "{Text}"},
 	core.EvRestore:         {logging.Warning, "Restore: {text}"},
 }
