@@ -7,7 +7,7 @@ import (
 )
 
 // A proposer whose quorum may have missed a change begins a new branch of the register's history. The branch is the upper part of a
-// ballot's round, so every later ballot inherits it, also those of earlier releases. A node that returns with the lost state has a
+// ballot's round, so every later ballot inherits it. A node that returns with the lost state has a
 // lower ballot, and cannot undo the changes of the new branch.
 //
 // A node with an empty register must not begin a branch: it may have lost its file, and a silent member may have all users and
@@ -48,7 +48,7 @@ func (m *Machine) wouldOutbid(msg Message) bool {
 
 // provisional reports whether a state that is made from the register's is provisional, given the members that have answered.
 func (m *Machine) provisional(answered func(Member) bool) bool {
-	return m.unproven() && (!m.view.Complete || slices.ContainsFunc(m.view.Members, func(p Member) bool { return !p.Legacy && !answered(p) }))
+	return m.unproven() && (!m.view.Complete || slices.ContainsFunc(m.view.Members, func(p Member) bool { return !answered(p) }))
 }
 
 // mayEndProvisional reports whether every member has announced the register's provisional state, so that none holds a different one.

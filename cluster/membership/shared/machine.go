@@ -36,10 +36,6 @@ type Member struct {
 	Online bool
 	// Absent marks an online member that gets all messages, but is waited for only if a quorum needs it.
 	Absent bool
-	// Legacy marks a running node of a release without shared state.
-	Legacy bool
-	// NoHandover marks a node of release 0.3.0, which leaves without waiting for the state to follow a voter change.
-	NoHandover bool
 }
 
 // Membership is a node's view of a cluster. Members includes the node itself, and is empty until the cluster has voters.
@@ -302,7 +298,7 @@ func (m *Machine) fetchNewer() bool {
 // catchUp ends when a quorum has answered and no member has a newer state. The voters in a saved view may have been replaced, so
 // the node also waits briefly for a member that has caught up, or for all members.
 func (m *Machine) catchUp(behind bool) {
-	answered := func(p Member) bool { return p.ID == m.view.Self || p.Legacy || m.answered[p.ID] }
+	answered := func(p Member) bool { return p.ID == m.view.Self || m.answered[p.ID] }
 	if !m.view.quorum(answered) {
 		m.quorumAt = 0
 		return
@@ -324,7 +320,7 @@ func (m *Machine) query() {
 	for _, p := range m.view.Members {
 		asks := m.CatchingUp() && !m.answered[p.ID]
 		announces := (voter || p.Weight > 0) && m.heard[p.ID].Accepted.less(m.register.Accepted)
-		if p.ID != m.view.Self && p.Online && !p.Legacy && (asks || announces) {
+		if p.ID != m.view.Self && p.Online && (asks || announces) {
 			m.send(p.ID, Message{Op: Query})
 			m.queryAt = m.now + resendEvery
 		}

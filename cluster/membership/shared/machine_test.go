@@ -250,7 +250,7 @@ func TestAnEmptyStateFollowsTheVoters(t *testing.T) {
 func TestAFormerVoterHandsOverWithoutWaitingForATurn(t *testing.T) {
 	s := replacedVoters(t)
 	s.run(300*time.Millisecond, func() {
-		s.nodes[0].m.turnsFrom = time.Hour // like release 0.3.0, it starts no round
+		s.nodes[0].m.turnsFrom = time.Hour // it starts no round
 		for _, n := range s.nodes[1:] {
 			if n.m != nil && n.m.PendingVoterVersion() > s.voters {
 				require.Equal(t, []Config{n.m.view.config()}, s.nodes[0].m.Register().State.Voters)
@@ -381,13 +381,6 @@ func TestAChangeDoesNotSendTheOtherValues(t *testing.T) {
 	})
 	require.Contains(t, s.acked, "1")
 	require.Greater(t, s.nodes[2].m.Register().State.Bytes(), 100_000)
-}
-
-func TestLegacyVotersDoNotDelayCatchingUp(t *testing.T) {
-	m := NewMachine(Register{}, 1)
-	m.Tick(1, Membership{Cluster: 1, InUse: true, Members: []Member{{Online: true}, {ID: bus.NodeID{1}, Weight: 1, Online: true, Legacy: true}}})
-	require.False(t, m.CatchingUp())
-	require.Empty(t, m.Take().Send)
 }
 
 func TestDeletedUsersAreNeverForgotten(t *testing.T) {

@@ -77,7 +77,7 @@ type State struct {
 	Entries []Entry `json:"entries,omitempty"` // sorted by key
 	// Proposers has the round of each member's last change, by which a retried proposal finds that it has taken effect.
 	Proposers map[string]uint64 `json:"proposers,omitempty"`
-	// Voters are the configurations whose quorums decide, oldest first; see voters.go. Release 0.3.0 drops them.
+	// Voters are the configurations whose quorums decide, oldest first; see voters.go. A state of release 0.3.0 has none.
 	Voters []Config `json:"voters,omitempty"`
 	// Provisional marks a state that began empty while a member was silent, and that such a member may replace; see branch.go.
 	Provisional bool `json:"provisional,omitempty"`

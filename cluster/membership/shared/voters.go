@@ -33,8 +33,7 @@ func (c *Membership) config() Config {
 }
 
 // quorumOf reports whether the members that satisfy in are a quorum of config. If a replaced configuration has lost its quorum to
-// CLUSTER FORGET, all of its remaining voters are enough. It needs no quorum while one of its voters with NoHandover is offline, because
-// a rolling upgrade would otherwise block changes.
+// CLUSTER FORGET, all of its remaining voters are enough.
 func (c *Membership) quorumOf(config Config, in func(Member) bool) bool {
 	var total, remaining, have int
 	for _, weight := range config.Weights {
@@ -42,9 +41,6 @@ func (c *Membership) quorumOf(config Config, in func(Member) bool) bool {
 	}
 	for _, p := range c.Members {
 		weight := config.Weights[p.ID.String()]
-		if weight > 0 && p.NoHandover && !p.Online && config.Version < c.VoterVersion {
-			return true
-		}
 		remaining += weight
 		if in(p) {
 			have += weight
@@ -98,7 +94,7 @@ func (m *Machine) votersOutdated() bool {
 
 // followVoters queues a proposal that changes only the configurations, so that replaced voters are not needed for long. It also ends a
 // provisional state. The voters take turns, in the order of Members, to avoid competing ballots. A former voter has the first turn
-// too, because it may be waiting to leave, and voters of release 0.3.0 do not use theirs.
+// too, because it may be waiting to leave.
 func (m *Machine) followVoters() {
 	s := &m.register.State
 	if !m.votersOutdated() && !m.mayEndProvisional() {
@@ -149,7 +145,7 @@ func (m *Machine) yieldTurn(b Ballot) {
 // mayFollowVoters reports whether enough members are online. Without recorded voters, any member may have a later state, which the
 // proposal would overwrite.
 func (m *Machine) mayFollowVoters() bool {
-	answers := func(p Member) bool { return p.Online && !p.Legacy }
+	answers := func(p Member) bool { return p.Online }
 	if len(m.recordedVoters()) == 0 {
 		return !slices.ContainsFunc(m.view.Members, func(p Member) bool { return !answers(p) })
 	}

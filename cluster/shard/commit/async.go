@@ -5,7 +5,7 @@ import "time"
 // In async mode no reply waits for the in-sync set, but waits for Committed do.
 
 // awaitsMembers reports whether an async primary can tell the acknowledgements of its in-sync set from others.
-func (s *State) awaitsMembers() bool { return s.quorum.Identified && s.set.required.Token != 0 }
+func (s *State) awaitsMembers() bool { return s.set.required.Token != 0 }
 
 // survivesFailover reports whether every replica that may succeed an async primary has acknowledged offset.
 func (s *State) survivesFailover(offset int64) bool {

@@ -14,7 +14,7 @@ func asyncPrimary(members ...Member) (*State, *fakeJournal) {
 	s := NewState(j)
 	s.Lead(nil)
 	s.SetMinCopies(5) // applies to strict mode only
-	s.SetQuorum(Quorum{Healthy: 2, Electable: 2, Identified: true})
+	s.SetQuorum(Quorum{Healthy: 2, Electable: 2})
 	s.Require(Requirement{Token: 1, Members: members, AckTimeout: time.Second})
 	s.Advance()
 	j.offset.Store(100)
@@ -84,7 +84,7 @@ func TestAsyncMemberNeedsOnlyInheritedAndCommittedWrites(t *testing.T) {
 	}
 }
 
-func TestCommitCountsReplicasBesideEarlierReleases(t *testing.T) {
+func TestCommitCountsReplicasUntilMembersAreRequired(t *testing.T) {
 	for name, c := range map[string]struct {
 		replicas []Replica
 		want     bool
@@ -94,7 +94,8 @@ func TestCommitCountsReplicasBesideEarlierReleases(t *testing.T) {
 		"outside follower hangs":        {[]Replica{{ID: 1, Member: memberA, Applied: 100}, {ID: 2, Applied: 1}}, true},
 		"only the outside follower has": {[]Replica{{ID: 1, Member: memberA}, {ID: 2, Applied: 100}}, false},
 	} {
-		s, _ := asyncPrimary(memberA)
+		s, _ := asyncPrimary()
+		s.Require(Requirement{})
 		s.SetQuorum(Quorum{Healthy: 1, Electable: 1})
 		for _, r := range c.replicas {
 			s.SetReplica(r)

@@ -9,8 +9,6 @@ import (
 type Quorum struct {
 	Healthy, Failed int // according to the failure detector
 	Electable       int // members that the shard's record allows to be promoted
-	// Identified means that every member names itself on its replication link. A Requirement then replaces the counts.
-	Identified bool
 }
 
 // QuorumOf counts the other members of a primary's shard. It takes every healthy member as electable.
@@ -35,7 +33,7 @@ func QuorumOf(v *topology.View, primary bus.NodeID) (q Quorum) {
 // OwnQuorum is QuorumOf for the node whose view v is, which knows its shard's record.
 func OwnQuorum(v *topology.View) Quorum {
 	q := QuorumOf(v, v.Self)
-	q.Electable, q.Identified = 0, true
+	q.Electable = 0
 	for _, m := range v.Rec.ISR {
 		if i, known := v.Find(m.ID); m.ID != v.Self && (!known || !v.Nodes[i].Loading) {
 			q.Electable++

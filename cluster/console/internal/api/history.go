@@ -13,7 +13,7 @@ type historyRequest struct {
 // sample has the figures of one row of INFO history.
 type sample map[string]float64
 
-// history returns the samples that each node keeps of itself. A node of an earlier release has none.
+// history returns the samples that each node keeps of itself.
 func (s *server) history(ctx context.Context, user credentials, in historyRequest) ([]nodeResult[[]sample], error) {
 	return gather(ctx, s, user, s.members(), func(c *conn, m member) ([]sample, error) {
 		reply, err := c.do("INFO", "history")
