@@ -47,6 +47,9 @@ func TestAWriterInChunksReadsAsOneInASlice(t *testing.T) {
 				if len(marks) == 0 && r.IntN(4) == 0 { // as a loop takes what is full, and later the rest
 					for _, piece := range chunked.TakePieces() {
 						sent = append(sent, piece.Bytes...)
+						if piece.Loan != nil {
+							piece.Loan.Return()
+						}
 					}
 					sent = append(sent, chunked.Swap(nil)...)
 					require.True(t, bytes.Equal(plain.Swap(nil), sent))

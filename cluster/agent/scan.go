@@ -118,7 +118,9 @@ func (s *scanner) scan(a *Agent, c *command.Ctx) {
 // the same direction, so none is missed.
 func (s *scanner) page(c *command.Ctx, current func() *routes, o *scanOptions, cursor scancursor.Cursor, oneSlot bool) {
 	r, data := current(), c.Txn.Store()
-	v, _ := r.Open(true, &command.RouteQuery{Slot: cursor.Slot, TLS: c.Sess.Any(session.TLS), IPv6: c.Sess.Any(session.IPv6), NodeIDs: c.Host.OverLink()})
+	v, _ := r.Open(true, &command.RouteQuery{
+		Slot: cursor.Slot, TLS: c.Sess.Any(session.TLS), IPv6: c.Sess.Any(session.IPv6), NodeIDs: c.Host.OverLink(),
+	})
 	migrating := v.Kind == command.Migrating
 	if cursor.AtTarget && migrating {
 		c.Fail(v.Err)

@@ -24,7 +24,8 @@ import (
 // Every component that can refuse a value comes before watchDispatch, because a rollback cannot undo all effects of the later ones:
 // requirepass replaces the default user's passwords, and a lower maxmemory evicts keys.
 func (n *node) bindConfig() {
-	config.Watch(n.cfg, func(v *config.Values) *config.Values { return v }, func(*config.Values) { n.changed.Notify() }) // first, so that it sees every rollback
+	// First, so that it sees every rollback.
+	config.Watch(n.cfg, func(v *config.Values) *config.Values { return v }, func(*config.Values) { n.changed.Notify() })
 	n.watchListeners()
 	n.watchReplication()
 	n.watchPersistence()
@@ -119,7 +120,8 @@ func (n *node) watchReplication() {
 		n.refreshGates() // the next command must see the effect
 		return nil
 	})
-	config.Watch(n.cfg, func(v *config.Values) shard.ReadOnly { return shard.ReadOnly(v.ReplicaReadOnly) }, func(in shard.ReadOnly) { n.shard.Step(in) })
+	config.Watch(n.cfg, func(v *config.Values) shard.ReadOnly { return shard.ReadOnly(v.ReplicaReadOnly) },
+		func(in shard.ReadOnly) { n.shard.Step(in) })
 }
 
 // stopsWritesOnSaveError reports whether the node refuses writes after a failed snapshot.
@@ -131,7 +133,8 @@ func (n *node) watchPersistence() {
 	c := n.cfg
 	config.Watch(c, stopsWritesOnSaveError, func(bool) { n.refreshGates() })
 	config.WatchTransition(c, func(v *config.Values) bool { return v.AppendOnly }, func(_, v *config.Values) error { return n.switchAOF(v) })
-	config.WatchTransition(c, func(v *config.Values) config.AppendFsync { return v.AppendFsync }, func(_, v *config.Values) error { return n.fsyncChanged(v) })
+	config.WatchTransition(c, func(v *config.Values) config.AppendFsync { return v.AppendFsync },
+		func(_, v *config.Values) error { return n.fsyncChanged(v) })
 	config.Watch(c, func(v *config.Values) bool { return v.AOFDisableAutoGC }, func(keep bool) {
 		if !keep {
 			n.aof.CollectHistory()

@@ -21,9 +21,10 @@ func (s *awaitedStorage) StreamAwaited() { s.awaited = s.offset() }
 // idleApplier accepts every command and changes nothing.
 type idleApplier struct{ Applier }
 
-func (idleApplier) Apply([][]byte, func()) error { return nil }
-func (idleApplier) Ahead([][][]byte)             {}
-func (idleApplier) Lasting() bool                { return true }
+func (idleApplier) Apply([][]byte, func()) error                    { return nil }
+func (idleApplier) Ahead([][][]byte)                                {}
+func (idleApplier) ApplyParallel([]byte, func([][]byte, error)) int { return 0 }
+func (idleApplier) Lasting() bool                                   { return true }
 
 func TestRequestsAndRecordsEndTheDelayOfTheAOF(t *testing.T) {
 	var disk awaitedStorage

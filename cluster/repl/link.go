@@ -53,6 +53,8 @@ type link struct {
 	cancel  context.CancelFunc
 	done    chan struct{} // closed when run has returned
 	ackSoon chan struct{} // capacity 1: see askAck
+	// onFailure is applyFailed, bound once so that passing it does not allocate.
+	onFailure func(argv [][]byte, err error)
 
 	// Any goroutine.
 	stopped atomic.Bool
@@ -113,6 +115,7 @@ func newLink(e *replicaSide, host string, port int) *link {
 
 func newLinkIn(e *replicaSide, host string, port int, state progress.Link) *link {
 	l := &link{e: e, host: host, port: port, done: make(chan struct{}), ackSoon: make(chan struct{}, 1)}
+	l.onFailure = l.applyFailed
 	l.sess = session.New(0, nil, session.Primary)
 	l.state.Store(&state)
 	l.ctx, l.cancel = context.WithCancel(context.Background())

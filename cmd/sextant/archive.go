@@ -16,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sextantdb/sextant/cluster/tools/archive"
 	"github.com/sextantdb/sextant/cluster/tools/archiver"
 	"github.com/sextantdb/sextant/cluster/tools/backup"
 	"github.com/sextantdb/sextant/cluster/tools/session"
@@ -154,7 +155,7 @@ func printTimeline(t *terminal, info backup.BackupInfo, asJSON bool, failure err
 	return failure
 }
 
-func printFlushes(t *terminal, flushes []backup.FlushTime) {
+func printFlushes(t *terminal, flushes []archive.FlushTime) {
 	for _, f := range flushes {
 		command := "FLUSHALL"
 		if f.DB >= 0 {
@@ -171,8 +172,8 @@ func listFlushes(t *terminal, opts session.Options, path string, asJSON bool) er
 		return session.Errorf("", "the archive cannot be read: %v", err)
 	case asJSON:
 		printJSON(t, struct {
-			OK      bool               `json:"ok"`
-			Flushes []backup.FlushTime `json:"flushes"`
+			OK      bool                `json:"ok"`
+			Flushes []archive.FlushTime `json:"flushes"`
 		}{true, flushes})
 	case len(flushes) == 0:
 		fmt.Fprintln(t.out, "The archive has no flush.")

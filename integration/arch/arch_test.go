@@ -51,7 +51,7 @@ var outside = []struct{ pkg, homes, why string }{
 	{"github.com/anishathalye/porcupine", "", "a checker for tests only"},
 	{"github.com/redis/rueidis", "", "a client for tests only"},
 	{"github.com/youmark/pkcs8", "cluster/node/internal/tlsconf", "keys are read where their directives are"},
-	{"testing", "resp/command/commandtest resp/client/tlstest", "test code does not belong in the product"},
+	{"testing", "resp/command/commandtest resp/client/tlstest store/disk/disktest", "test code does not belong in the product"},
 }
 
 // shells are the files of pure packages that add a lock and a clock around the pure part.

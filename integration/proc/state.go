@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 )
 
@@ -26,9 +27,9 @@ func (n *Node) Number(name string) int {
 }
 
 // View returns the line for other in n's CLUSTER NODES, or an empty one.
-func (n *Node) View(other *Node) *manage.Node {
+func (n *Node) View(other *Node) *nodelist.Node {
 	nodes, _ := manage.ParseNodes(n.Do("CLUSTER", "NODES"))
-	return cmp.Or(manage.Find(nodes, other.ID), &manage.Node{})
+	return cmp.Or(manage.Find(nodes, other.ID), &nodelist.Node{})
 }
 
 // Replicates reports whether n has a working replication link to primary.

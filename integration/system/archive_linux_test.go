@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/tools/archive"
 	"github.com/sextantdb/sextant/cluster/tools/backup"
 	"github.com/sextantdb/sextant/integration/internal/s3test"
 	"github.com/sextantdb/sextant/integration/proc"
@@ -176,7 +177,7 @@ func (a *archived) replaceArchivers() {
 }
 
 // awaitTimeline waits until a time can be restored.
-func (a *archived) awaitTimeline(at time.Time) *backup.Timeline {
+func (a *archived) awaitTimeline(at time.Time) *archive.Timeline {
 	var info backup.BackupInfo
 	a.within(a.patience, "the archive reaches "+clock(at), func() bool {
 		if lag, err := strconv.Atoi(a.awaitPrimary(a.lanes[0]).Info("archive_lag_ms")); err != nil || int64(lag) > time.Since(at).Milliseconds() {

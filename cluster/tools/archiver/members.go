@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/atomicfile"
-	"github.com/sextantdb/sextant/cluster/tools/manage"
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/store/disk"
 )
@@ -34,7 +34,7 @@ func (m *sourceMembers) encode() string {
 
 // remember makes now the known members. The file is only a fallback, so a failure to write it is ignored. An empty node at
 // the entry's address does not replace it.
-func (a *Source) remember(now *sourceMembers, nodes []manage.Node) {
+func (a *Source) remember(now *sourceMembers, nodes []nodelist.Node) {
 	path := a.Opts.MembersFile
 	if old := a.known.Swap(now); path == "" || !hasSlots(nodes) || old != nil && !old.seen.IsZero() && old.encode() == now.encode() {
 		return
@@ -46,8 +46,8 @@ func (a *Source) remember(now *sourceMembers, nodes []manage.Node) {
 	})
 }
 
-func hasSlots(nodes []manage.Node) bool {
-	return slices.ContainsFunc(nodes, func(n manage.Node) bool { return !n.Slots.Empty() })
+func hasSlots(nodes []nodelist.Node) bool {
+	return slices.ContainsFunc(nodes, func(n nodelist.Node) bool { return !n.Slots.Empty() })
 }
 
 // Recall returns the address at which to start. That is Entry, unless its node is gone or has left the cluster, and a member that

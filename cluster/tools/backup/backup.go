@@ -64,7 +64,7 @@ type BackupInfo struct {
 	Settings  int       `json:"settings,omitempty"`
 	Path      string    `json:"path,omitempty"` // set by Backup once the backup is complete, even if deleting old ones fails
 	// Timeline is set by VerifyBackup for a continuous archive, even a damaged one. The other fields then describe its newest base.
-	Timeline *Timeline `json:"timeline,omitempty"`
+	Timeline *archive.Timeline `json:"timeline,omitempty"`
 }
 
 // Backup writes a snapshot of all shards, taken at one point in time, to the directory dir.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/sextantdb/sextant/cluster/membership/capacity"
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/tools/archive"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/cluster/tools/session"
@@ -82,7 +83,7 @@ var errUnchecked = errors.New("the memory is not checked")
 type loadTarget struct {
 	*session.Remote
 	index         int // in session.Cluster.Primaries
-	node          *manage.Node
+	node          *nodelist.Node
 	info          session.Vitals
 	memory        capacity.Node
 	compresses    bool

@@ -13,14 +13,8 @@ import (
 	"github.com/sextantdb/sextant/cluster/tools/writer"
 )
 
-// Timeline describes a continuous archive.
-type Timeline = archive.Timeline
-
-// FlushTime describes a flush in a continuous archive.
-type FlushTime = archive.FlushTime
-
 // ListFlushes returns the flushes in the continuous archive at path, without verifying it.
-func ListFlushes(ctx context.Context, opts session.Options, path string) ([]FlushTime, error) {
+func ListFlushes(ctx context.Context, opts session.Options, path string) ([]archive.FlushTime, error) {
 	return OpenLog(&opts, path).Flushes(ctx)
 }
 

@@ -9,10 +9,10 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/tools/archive"
 	"github.com/sextantdb/sextant/cluster/tools/feed"
 	"github.com/sextantdb/sextant/cluster/tools/follow"
-	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -24,7 +24,7 @@ import (
 // current at one moment. No shard had a prepared cross-shard transaction then, so none is half applied.
 type snapshot struct {
 	cluster   *session.Cluster
-	primaries []*manage.Node
+	primaries []*nodelist.Node
 	// For each primary: a connection to it, a connection to the node that sends its snapshot (the primary or a replica), and a
 	// second one to that node, which carries the RDB after take.
 	control, senders, streams []*session.Remote
@@ -150,7 +150,7 @@ func (s *snapshot) discardPrefetched() {
 func (s *snapshot) cut(ctx context.Context, maxPause time.Duration) error {
 	defer s.discardPrefetched()
 	pause := []string{"CLIENT", "PAUSE", strconv.FormatInt(maxPause.Milliseconds(), 10), "WRITE"}
-	positions, selves := make([]follow.Position, len(s.control)), make([]*manage.Node, len(s.control))
+	positions, selves := make([]follow.Position, len(s.control)), make([]*nodelist.Node, len(s.control))
 	err := session.OnAll(s.control, func(i int, r *session.Remote) (err error) {
 		if err = r.Prefetch(ctx, session.ReplyTimeout, pause, []string{"INFO", "cluster"}, []string{"INFO", "replication"}); err != nil {
 			return err
@@ -274,7 +274,7 @@ func (s *snapshot) prepare(ctx context.Context, i int) (err error) {
 }
 
 // confirmPosition returns a primary's own line of CLUSTER NODES, provided that it still serves and has not written since position.
-func confirmPosition(ctx context.Context, r *session.Remote, position follow.Position) (*manage.Node, error) {
+func confirmPosition(ctx context.Context, r *session.Remote, position follow.Position) (*nodelist.Node, error) {
 	nodes, err := r.Nodes(ctx)
 	if err != nil {
 		return nil, err
@@ -317,7 +317,7 @@ func unwrittenSince(position follow.Position, info session.Vitals) bool {
 }
 
 // DescribeShards checks that primaries hold all data of the cluster with these members, each slot exactly once.
-func DescribeShards(members []manage.Node, primaries []*manage.Node) (shards []archive.Shard, err error) {
+func DescribeShards(members []nodelist.Node, primaries []*nodelist.Node) (shards []archive.Shard, err error) {
 	var owned slot.Set
 	for _, n := range primaries {
 		if owned.Intersects(&n.Slots) {
@@ -329,7 +329,7 @@ func DescribeShards(members []manage.Node, primaries []*manage.Node) (shards []a
 			importing.Add(o.Slot)
 		}
 		for _, o := range n.Migrating {
-			if !slices.ContainsFunc(primaries, func(p *manage.Node) bool { return p.ID == o.Peer }) {
+			if !slices.ContainsFunc(primaries, func(p *nodelist.Node) bool { return p.ID == o.Peer }) {
 				return nil, fmt.Errorf("slot %d is migrating to %s, which is not a reachable primary", o.Slot, o.Peer)
 			}
 		}

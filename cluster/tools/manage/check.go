@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/sextantdb/sextant/cluster/membership/health"
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -14,7 +15,7 @@ type Seen struct {
 	Addr   string // whom we asked
 	Want   string // the id by which others know who should be there; "" when nobody does
 	Err    string // why it could not be asked
-	Nodes  []Node
+	Nodes  []nodelist.Node
 	Status Status
 	// Release is the version of a Sextant node. It is empty for Redis and Valkey, and if the node does not answer INFO.
 	Release string
@@ -54,7 +55,7 @@ func (r *Report) OK() bool { return len(r.Problems) == 0 }
 // openRange are a node's open slots with one peer: a move of many slots that was interrupted is one problem.
 type openRange struct{ what, peer string }
 
-func openRanges(open []OpenSlot) (out []openRange) {
+func openRanges(open []nodelist.OpenSlot) (out []openRange) {
 	at := map[string]*slot.Set{}
 	var peers []string
 	for _, o := range open {
@@ -80,7 +81,7 @@ func slotsAre(s *slot.Set) string {
 }
 
 // self is the id of the node whose picture nodes are.
-func self(nodes []Node) string {
+func self(nodes []nodelist.Node) string {
 	for i := range nodes {
 		if nodes[i].Has("myself") {
 			return nodes[i].ID
@@ -94,7 +95,7 @@ func Check(seen []Seen) *Report {
 	r := &Report{Agree: true, Problems: []string{}, Warnings: []string{}}
 	var first *Seen
 	var covered slot.Set
-	var owners []*Node // each by its own view
+	var owners []*nodelist.Node // each by its own view
 	for i := range seen {
 		s := &seen[i]
 		if s.Err != "" {
@@ -164,7 +165,7 @@ func Check(seen []Seen) *Report {
 }
 
 // difference names the first line in which two signatures differ.
-func difference(a, b []Node) string {
+func difference(a, b []nodelist.Node) string {
 	x, y := strings.Split(Signature(a), "|"), strings.Split(Signature(b), "|")
 	in := map[string]bool{}
 	for _, l := range y {

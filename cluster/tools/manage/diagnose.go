@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/sextantdb/sextant/cluster/membership/health"
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -58,7 +59,7 @@ func Diagnose(seen []Seen) *Report {
 	}
 	r.adviseOnMembers(seen, view)
 	// Slots that a missing member may still hold must not be assigned empty.
-	if doubtful := Doubtful(seen); !doubtful.Empty() && !slices.ContainsFunc(view.Nodes, func(n Node) bool { return !n.Slots.Empty() && !Reachable(seen, n.ID) }) {
+	if doubtful := Doubtful(seen); !doubtful.Empty() && !slices.ContainsFunc(view.Nodes, func(n nodelist.Node) bool { return !n.Slots.Empty() && !Reachable(seen, n.ID) }) {
 		r.advise("If no migration is running, sextant cluster fix closes open slots and assigns uncovered ones.")
 	}
 	if !r.OK() && len(r.Advice) == 0 {
@@ -127,7 +128,7 @@ func (r *Report) adviseOnMembers(seen []Seen, view *Seen) {
 }
 
 // startAdvice asks the operator to start n, which needs another address if a different node has taken its own.
-func startAdvice(seen []Seen, n *Node) string {
+func startAdvice(seen []Seen, n *nodelist.Node) string {
 	i := slices.IndexFunc(seen, func(s Seen) bool { return s.Want == n.ID && s.Err == "" })
 	if i < 0 {
 		return "Start " + n.Addr()
@@ -136,7 +137,7 @@ func startAdvice(seen []Seen, n *Node) string {
 }
 
 // loadingAdvice returns the next step for a node that runs but has no data to serve yet, or "".
-func loadingAdvice(seen []Seen, n *Node) string {
+func loadingAdvice(seen []Seen, n *nodelist.Node) string {
 	switch i := slices.IndexFunc(seen, func(s Seen) bool { return s.Want == n.ID }); {
 	case i < 0 || !seen[i].Status.Loading:
 		return ""
@@ -147,7 +148,7 @@ func loadingAdvice(seen []Seen, n *Node) string {
 }
 
 // waitingBeside returns a node that waits for n or else for another node of n's shard, or nil.
-func waitingBeside(seen []Seen, nodes []Node, n *Node) (waiter *Seen) {
+func waitingBeside(seen []Seen, nodes []nodelist.Node, n *nodelist.Node) (waiter *Seen) {
 	for i := range seen {
 		s := &seen[i]
 		switch other := Find(nodes, s.Want); {
@@ -175,7 +176,7 @@ func quorumLost(seen []Seen) (lost bool) {
 }
 
 // missingVoters names the voters that the caller or some member cannot reach.
-func missingVoters(seen []Seen, nodes []Node) (names []string) {
+func missingVoters(seen []Seen, nodes []nodelist.Node) (names []string) {
 	for i := range seen {
 		s := &seen[i]
 		for _, id := range s.Status.Voters {
@@ -195,16 +196,16 @@ func missingVoters(seen []Seen, nodes []Node) (names []string) {
 
 // Recovery is the plan for a cluster that has lost its quorum for good.
 type Recovery struct {
-	MissingVoters []string // for display
-	Gone          []*Node  // the members to remove
-	Failovers     []*Node  // the primaries among them that have a surviving replica
-	LostSlots     slot.Set // the slots without a surviving copy
+	MissingVoters []string         // for display
+	Gone          []*nodelist.Node // the members to remove
+	Failovers     []*nodelist.Node // the primaries among them that have a surviving replica
+	LostSlots     slot.Set         // the slots without a surviving copy
 }
 
 // Recover plans to continue with the survivors only. It returns nil unless the quorum is lost and
 // every member is either connected to the other survivors or gone: a node that only some can reach
 // indicates a network fault, and recovery would split the cluster.
-func Recover(seen []Seen, nodes []Node) *Recovery {
+func Recover(seen []Seen, nodes []nodelist.Node) *Recovery {
 	partitioned := func(s Seen) bool {
 		return s.answered() && slices.ContainsFunc(s.Status.MissingVoters, func(id string) bool { return Reachable(seen, id) })
 	}

@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 )
 
 // viewsWithout returns the views of primaries a, b and c, and of b's replica r. The nodes named in
@@ -79,8 +81,8 @@ func TestRecoverOnlyWhenAllSurvivorsAgree(t *testing.T) {
 	nodes := seen[0].Nodes
 	r := Recover(seen, nodes)
 	require.NotNil(t, r)
-	assert.Equal(t, []*Node{&nodes[1], &nodes[2]}, r.Gone)
-	assert.Equal(t, []*Node{&nodes[1]}, r.Failovers)
+	assert.Equal(t, []*nodelist.Node{&nodes[1], &nodes[2]}, r.Gone)
+	assert.Equal(t, []*nodelist.Node{&nodes[1]}, r.Failovers)
 	assert.Equal(t, "200-16383", r.LostSlots.String())
 
 	for name, change := range map[string]func(*Seen){

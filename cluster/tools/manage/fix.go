@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -67,9 +68,9 @@ type landscape struct {
 	primary []string       // the ids of have, sorted
 	marks   []openMark     // of those, ascending by slot
 	names   map[string]string
-	witness map[string]bool // they are given no slots
-	dead    map[string]bool // primaries that have failed or do not answer
-	failed  []*Node         // of them, those with slots
+	witness map[string]bool  // they are given no slots
+	dead    map[string]bool  // primaries that have failed or do not answer
+	failed  []*nodelist.Node // of them, those with slots
 }
 
 func land(seen []Seen) *landscape {

@@ -9,23 +9,24 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
 // drawn makes what the nodes of a cluster see. Nodes are written "a 0-9 1>b 2<c": their slots and their open slots; of a
 // replica "r @a", with "!" before it one that does not answer, with "?" one that is failed too.
 func drawn(t *testing.T, lines ...string) (seen []Seen) {
-	var nodes []Node
+	var nodes []nodelist.Node
 	for i, line := range lines {
 		name := strings.TrimLeft(strings.Fields(line)[0], "!?")
-		n := Node{ID: name, Host: name, Port: 7000 + i, Linked: true}
+		n := nodelist.Node{ID: name, Host: name, Port: 7000 + i, Linked: true}
 		for _, w := range strings.Fields(line)[1:] {
 			var at int
 			var peer string
 			if _, err := fmt.Sscanf(w, "%d>%s", &at, &peer); err == nil {
-				n.Migrating = append(n.Migrating, OpenSlot{Slot: slot.Slot(at), Peer: peer})
+				n.Migrating = append(n.Migrating, nodelist.OpenSlot{Slot: slot.Slot(at), Peer: peer})
 			} else if _, err := fmt.Sscanf(w, "%d<%s", &at, &peer); err == nil {
-				n.Importing = append(n.Importing, OpenSlot{Slot: slot.Slot(at), Peer: peer})
+				n.Importing = append(n.Importing, nodelist.OpenSlot{Slot: slot.Slot(at), Peer: peer})
 			} else if w[0] == '@' {
 				n.Flags, n.Primary = append(n.Flags, "slave"), w[1:]
 			} else {
@@ -44,7 +45,7 @@ func drawn(t *testing.T, lines ...string) (seen []Seen) {
 		if line[0] == '!' || line[0] == '?' {
 			s.Err = "no answer in time"
 		} else {
-			s.Nodes = append([]Node(nil), nodes...)
+			s.Nodes = append([]nodelist.Node(nil), nodes...)
 			for j := range s.Nodes {
 				if j == i {
 					s.Nodes[j].Flags = append([]string{"myself"}, s.Nodes[j].Flags...)

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/membership/slotplan"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -22,13 +23,13 @@ func (l *SlotLoads) Sum(slots *slot.Set) (sum float64) {
 
 // share is a primary during planning. excess is its load minus its goal.
 type share struct {
-	node         *Node
+	node         *nodelist.Node
 	goal, excess float64
 }
 
 // RebalanceLoad evens out the load of the primaries by weight. A slot moves only if that brings two primaries closer to their
 // goals, or if its primary has weight 0.
-func RebalanceLoad(nodes []Node, o RebalanceOptions, loads *SlotLoads) ([]Move, error) {
+func RebalanceLoad(nodes []nodelist.Node, o RebalanceOptions, loads *SlotLoads) ([]Move, error) {
 	_, bySlots, err := Rebalance(nodes, o) // also validates the options
 	if err != nil {
 		return nil, err

@@ -6,17 +6,18 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-func fourPrimaries() (nodes []Node) {
+func fourPrimaries() (nodes []nodelist.Node) {
 	for i, id := range []string{"a", "b", "c", "d"} {
-		nodes = append(nodes, Node{ID: id, Slots: slot.SetOf(slot.Range{First: slot.Slot(i * 4096), Last: slot.Slot(i*4096 + 4095)})})
+		nodes = append(nodes, nodelist.Node{ID: id, Slots: slot.SetOf(slot.Range{First: slot.Slot(i * 4096), Last: slot.Slot(i*4096 + 4095)})})
 	}
 	return nodes
 }
 
-func carryOut(t *testing.T, nodes []Node, moves []Move) {
+func carryOut(t *testing.T, nodes []nodelist.Node, moves []Move) {
 	for _, m := range moves {
 		from, to := &nodes[m.From[0]-'a'], &nodes[m.To[0]-'a']
 		require.True(t, from != to && from.Slots.Has(m.Slot))

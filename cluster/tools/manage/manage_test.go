@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/membership/placement"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -150,8 +151,8 @@ func TestParseNodes(t *testing.T) {
 	require.Len(t, nodes, 3)
 	a, b := nodes[0], nodes[1]
 	assert.Equal(t, "host.example", a.Name)
-	assert.Equal(t, []OpenSlot{{Slot: 5461, Peer: idB}}, a.Migrating)
-	assert.Equal(t, []OpenSlot{{Slot: 7000, Peer: idC}}, a.Importing)
+	assert.Equal(t, []nodelist.OpenSlot{{Slot: 5461, Peer: idB}}, a.Migrating)
+	assert.Equal(t, []nodelist.OpenSlot{{Slot: 7000, Peer: idC}}, a.Importing)
 	assert.Equal(t, 5462, a.Slots.Len())
 	assert.True(t, a.Has("myself"))
 	assert.Equal(t, "::1", b.Host)
@@ -163,7 +164,7 @@ func TestParseNodes(t *testing.T) {
 	}
 }
 
-func picture(t *testing.T, text string) []Node {
+func picture(t *testing.T, text string) []nodelist.Node {
 	n, err := ParseNodes(text)
 	require.NoError(t, err)
 	return n
@@ -238,13 +239,13 @@ func TestCheck(t *testing.T) {
 	assert.Contains(t, fmt.Sprint(r.Problems), "connection refused")
 }
 
-func primary(id string, ranges ...slot.Range) Node {
-	return Node{ID: id, Flags: []string{"master"}, Slots: slot.SetOf(ranges...)}
+func primary(id string, ranges ...slot.Range) nodelist.Node {
+	return nodelist.Node{ID: id, Flags: []string{"master"}, Slots: slot.SetOf(ranges...)}
 }
 
 func TestReshard(t *testing.T) {
 	a, b := primary("a", slot.Range{First: 0, Last: 99}), primary("b", slot.Range{First: 100, Last: 399})
-	moves, err := Reshard([]Node{a, b}, "c", 10)
+	moves, err := Reshard([]nodelist.Node{a, b}, "c", 10)
 	require.NoError(t, err)
 	per := map[string]int{}
 	for _, m := range moves {
@@ -254,20 +255,20 @@ func TestReshard(t *testing.T) {
 	assert.Equal(t, map[string]int{"a": 2, "b": 8}, per, "in proportion, the rounding at the expense of the largest")
 	assert.Equal(t, Move{100, "b", "c"}, moves[0])
 	for _, bad := range []int{0, 401} {
-		_, err := Reshard([]Node{a, b}, "c", bad)
+		_, err := Reshard([]nodelist.Node{a, b}, "c", bad)
 		assert.Error(t, err)
 	}
-	_, err = Reshard([]Node{a}, "a", 1)
+	_, err = Reshard([]nodelist.Node{a}, "a", 1)
 	assert.Error(t, err)
 }
 
 func TestRebalance(t *testing.T) {
-	third := []Node{primary("a", slot.Range{First: 0, Last: 5460}), primary("b", slot.Range{First: 5461, Last: 10922}), primary("c", slot.Range{First: 10923, Last: 16383})}
+	third := []nodelist.Node{primary("a", slot.Range{First: 0, Last: 5460}), primary("b", slot.Range{First: 5461, Last: 10922}), primary("c", slot.Range{First: 10923, Last: 16383})}
 	transfers, _, err := Rebalance(third, RebalanceOptions{})
 	require.NoError(t, err)
 	assert.Empty(t, transfers, "within the threshold")
 
-	withEmpty := append(append([]Node{}, third...), primary("d"))
+	withEmpty := append(append([]nodelist.Node{}, third...), primary("d"))
 	transfers, _, _ = Rebalance(withEmpty, RebalanceOptions{})
 	assert.Empty(t, transfers, "empty primaries are left out unless asked for")
 	transfers, moves, err := Rebalance(withEmpty, RebalanceOptions{UseEmpty: true})
@@ -299,6 +300,6 @@ func TestRebalance(t *testing.T) {
 
 	_, _, err = Rebalance(third, RebalanceOptions{Weights: map[string]float32{"zz": 1}})
 	assert.ErrorContains(t, err, "No such master node zz")
-	_, _, err = Rebalance([]Node{primary("a", slot.Range{First: 0, Last: 99}), primary("b", slot.Range{First: 200, Last: 209})}, RebalanceOptions{})
+	_, _, err = Rebalance([]nodelist.Node{primary("a", slot.Range{First: 0, Last: 99}), primary("b", slot.Range{First: 200, Last: 209})}, RebalanceOptions{})
 	assert.NoError(t, err, "a cluster with holes ends too")
 }

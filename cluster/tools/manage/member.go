@@ -1,15 +1,19 @@
 package manage
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
+)
 
 // Home is the primary that a new replica on host should follow: of those with slots one with fewest replicas, and of those
 // one on another host. nil when there is none.
-func Home(nodes []Node, host string, not ...string) *Node {
+func Home(nodes []nodelist.Node, host string, not ...string) *nodelist.Node {
 	return HomeInZone(nodes, host, "", not...)
 }
 
 // Find returns the node with an id or an address, or nil.
-func Find(nodes []Node, name string) *Node {
+func Find(nodes []nodelist.Node, name string) *nodelist.Node {
 	for i := range nodes {
 		if n := &nodes[i]; n.ID == name || n.Addr() == name {
 			return n
@@ -19,8 +23,8 @@ func Find(nodes []Node, name string) *Node {
 }
 
 // Leader returns who leads now the shard that a node belonged to before, or nil while nobody does.
-func Leader(before, now []Node, id string) *Node {
-	leads := func(n *Node) bool { return n != nil && !n.Replica() && !n.Has("fail") }
+func Leader(before, now []nodelist.Node, id string) *nodelist.Node {
+	leads := func(n *nodelist.Node) bool { return n != nil && !n.Replica() && !n.Has("fail") }
 	n := Find(now, id)
 	if n != nil && n.Replica() {
 		n = Find(now, n.Primary)
@@ -44,14 +48,14 @@ func Leader(before, now []Node, id string) *Node {
 
 // Removal is how a node leaves a cluster.
 type Removal struct {
-	Node *Node
+	Node *nodelist.Node
 	// Follow is whom its replicas follow instead, by their ids, in the order of Orphans.
-	Orphans []*Node
-	Follow  map[string]*Node
+	Orphans []*nodelist.Node
+	Follow  map[string]*nodelist.Node
 }
 
 // Remove plans to take a node out: it must serve nothing. Its replicas are given to other primaries.
-func Remove(nodes []Node, name string) (*Removal, error) {
+func Remove(nodes []nodelist.Node, name string) (*Removal, error) {
 	gone := Find(nodes, name)
 	switch {
 	case gone == nil:
@@ -61,8 +65,8 @@ func Remove(nodes []Node, name string) (*Removal, error) {
 	case !gone.Slots.Empty():
 		return nil, fmt.Errorf("%s serves %d slots", gone.Addr(), gone.Slots.Len())
 	}
-	r := &Removal{Node: gone, Follow: map[string]*Node{}}
-	left := append([]Node(nil), nodes...)
+	r := &Removal{Node: gone, Follow: map[string]*nodelist.Node{}}
+	left := append([]nodelist.Node(nil), nodes...)
 	for i := range nodes {
 		n := &nodes[i]
 		if !n.Replica() || n.Primary != gone.ID {

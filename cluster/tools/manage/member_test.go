@@ -6,10 +6,12 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 )
 
 // on puts drawn nodes on hosts: "aab" is two on host a and one on host b.
-func on(t *testing.T, where string, lines ...string) []Node {
+func on(t *testing.T, where string, lines ...string) []nodelist.Node {
 	for _, s := range drawn(t, lines...) {
 		if s.Err == "" {
 			for i := range s.Nodes {

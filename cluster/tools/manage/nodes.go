@@ -11,18 +11,12 @@ import (
 	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 )
 
-// Node is one line of CLUSTER NODES, of Sextant's or of Redis'.
-type Node = nodelist.Node
-
-// OpenSlot is a slot in classic migration and the other side's id.
-type OpenSlot = nodelist.OpenSlot
-
 // ParseNodes reads what CLUSTER NODES answers.
-func ParseNodes(text string) (nodes []Node, err error) { return nodelist.Parse(text) }
+func ParseNodes(text string) (nodes []nodelist.Node, err error) { return nodelist.Parse(text) }
 
 // Signature is what two nodes that agree about the slots both have: every primary's id with
 // its slots. Redis' tools compare the same text.
-func Signature(nodes []Node) string {
+func Signature(nodes []nodelist.Node) string {
 	var lines []string
 	for i := range nodes {
 		if n := &nodes[i]; !n.Slots.Empty() {

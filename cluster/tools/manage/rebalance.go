@@ -5,6 +5,7 @@ import (
 	"math"
 	"sort"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/membership/slotplan"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -36,9 +37,9 @@ func Group(moves []Move, n int) (groups []Transfers) {
 
 // Reshard picks n slots from the sources for target, from each in proportion to what it
 // has, its lowest slots first, the largest source first: redis-cli's choice.
-func Reshard(sources []Node, target string, n int) (moves []Move, err error) {
+func Reshard(sources []nodelist.Node, target string, n int) (moves []Move, err error) {
 	total := 0
-	sorted := make([]*Node, 0, len(sources))
+	sorted := make([]*nodelist.Node, 0, len(sources))
 	for i := range sources {
 		if sources[i].ID == target {
 			return nil, fmt.Errorf("the target %s cannot be a source too", target)
@@ -83,7 +84,7 @@ type Transfer struct {
 
 // Rebalance evens out the slots of primaries by weight. No transfers means that all are
 // within the threshold. Moves lists every slot in order.
-func Rebalance(nodes []Node, o RebalanceOptions) (transfers []Transfer, moves []Move, err error) {
+func Rebalance(nodes []nodelist.Node, o RebalanceOptions) (transfers []Transfer, moves []Move, err error) {
 	shards, err := slotplan.ByWeight(nodes, slotplan.Weighting(o))
 	planned := slotplan.Plan(shards, slotplan.Weightless)
 	for _, t := range planned {

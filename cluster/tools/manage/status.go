@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/sextantdb/sextant/cluster/membership/health"
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 )
 
 // Status is what a node reports about its ability to serve. A field that the server does not
@@ -58,7 +59,7 @@ func ParseStatus(info map[string]string) Status {
 
 // Ready returns nil if the node with this status and view serves, and its replicas could replace
 // it. Otherwise it returns the reason.
-func (s Status) Ready(nodes []Node) error {
+func (s Status) Ready(nodes []nodelist.Node) error {
 	id, replicas := self(nodes), 0
 	for i := range nodes {
 		if nodes[i].Primary == id && !nodes[i].Has("fail") {
@@ -80,7 +81,7 @@ func (s Status) Ready(nodes []Node) error {
 }
 
 // ownsSlots reports whether the node with this view is a primary with slots.
-func ownsSlots(nodes []Node) bool {
+func ownsSlots(nodes []nodelist.Node) bool {
 	me := Find(nodes, self(nodes))
 	return me != nil && !me.Slots.Empty()
 }
@@ -102,7 +103,7 @@ func Gone(seen []Seen, id string) bool {
 }
 
 // SurvivingReplicas returns the reachable replicas of a primary.
-func SurvivingReplicas(seen []Seen, nodes []Node, primary string) (replicas []*Node) {
+func SurvivingReplicas(seen []Seen, nodes []nodelist.Node, primary string) (replicas []*nodelist.Node) {
 	for i := range nodes {
 		if n := &nodes[i]; n.Primary == primary && Reachable(seen, n.ID) {
 			replicas = append(replicas, n)

@@ -3,6 +3,8 @@ package manage
 import (
 	"cmp"
 	"slices"
+
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 )
 
 // CreateInZones is Create for nodes in availability zones: zones[i] is the zone of places[i], or
@@ -36,9 +38,9 @@ func CreateInZones(places []Place, zones []string, replicas int) (*Plan, error) 
 // HomeInZone chooses the primary for a new replica on host in zone, which may be "". It returns nil
 // if no working primary outside except has slots. In order, it prefers a shard without a replica,
 // a shard without a copy in the zone, the fewest replicas, and a primary on another host.
-func HomeInZone(nodes []Node, host, zone string, except ...string) *Node {
+func HomeInZone(nodes []nodelist.Node, host, zone string, except ...string) *nodelist.Node {
 	replicas, inZone := map[string]int{}, map[string]int{}
-	var candidates []*Node
+	var candidates []*nodelist.Node
 	for i := range nodes {
 		n := &nodes[i]
 		if n.Has("fail") || n.Has("noaddr") || n.Has("handshake") {
@@ -56,12 +58,12 @@ func HomeInZone(nodes []Node, host, zone string, except ...string) *Node {
 	if len(candidates) == 0 {
 		return nil
 	}
-	rank := func(n *Node) []int {
+	rank := func(n *nodelist.Node) []int {
 		return []int{penalty(replicas[n.ID] > 0), inZone[n.ID], replicas[n.ID], penalty(n.Host == host), penalty(n.Zone <= zone)}
 	}
 	// Ties go to the next zone in cyclic order. If two zones replicated each other instead, the
 	// replica added in a third zone would find only the primary of its own zone left.
-	return slices.MinFunc(candidates, func(a, b *Node) int {
+	return slices.MinFunc(candidates, func(a, b *nodelist.Node) int {
 		return cmp.Or(slices.Compare(rank(a), rank(b)), cmp.Compare(a.Zone, b.Zone))
 	})
 }

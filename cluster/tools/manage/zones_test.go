@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -44,16 +45,16 @@ func TestCreateSeparatesCopiesByZone(t *testing.T) {
 
 func TestAddedReplicasAvoidTheZoneOfTheirShard(t *testing.T) {
 	for _, order := range []string{"abc", "acb", "bac", "bca", "cab", "cba"} {
-		var nodes []Node
+		var nodes []nodelist.Node
 		for i, zone := range []string{"a", "b", "c"} {
-			nodes = append(nodes, Node{ID: zone, Zone: zone})
+			nodes = append(nodes, nodelist.Node{ID: zone, Zone: zone})
 			nodes[i].Slots.Add(slot.Slot(i))
 		}
 		copies := map[string]bool{"aa": true, "bb": true, "cc": true}
 		for zone := range strings.SplitSeq(order+order, "") {
 			home := HomeInZone(nodes, "host", zone)
 			copies[home.ID+zone] = true
-			nodes = append(nodes, Node{Zone: zone, Flags: []string{"slave"}, Primary: home.ID})
+			nodes = append(nodes, nodelist.Node{Zone: zone, Flags: []string{"slave"}, Primary: home.ID})
 		}
 		assert.Len(t, copies, 9, order)
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/cluster/membership/health"
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/store/feature"
@@ -120,7 +121,7 @@ func PlanAddNode(ctx context.Context, opts session.Options, addr, newAddr string
 }
 
 // checkRole fails if the new node, facts[0], could not replicate primary, which is nil for a new primary.
-func checkRole(plan *session.Plan[session.Node], facts []manage.Fact, primary *manage.Node) error {
+func checkRole(plan *session.Plan[session.Node], facts []manage.Fact, primary *nodelist.Node) error {
 	const advice = "Set masterauth to the cluster's password, with CONFIG SET and in its configuration."
 	newcomer := facts[0]
 	needsPassword := func(f manage.Fact) bool { return f.NeedsPassword && (primary == nil || f.ID == primary.ID) }
@@ -146,7 +147,7 @@ func warnOfUnreachable[R any](p *session.Plan[R], c *session.Cluster, exceptID s
 }
 
 // choosePrimary returns nil if the new node is to be a primary itself.
-func (o AddOptions) choosePrimary(ctx context.Context, nodes []manage.Node, host, zone string) (primary *manage.Node, err error) {
+func (o AddOptions) choosePrimary(ctx context.Context, nodes []nodelist.Node, host, zone string) (primary *nodelist.Node, err error) {
 	switch {
 	case o.ReplicaOf != "":
 		if primary, err = session.FindPrimary(ctx, nodes, o.ReplicaOf); err != nil {
@@ -165,7 +166,7 @@ func (o AddOptions) choosePrimary(ctx context.Context, nodes []manage.Node, host
 }
 
 // join adds rs[0] to the cluster of rs[1:], as a replica if primary is not nil. Facts describe rs.
-func join(ctx context.Context, s *session.Session, rs []*session.Remote, facts []manage.Fact, primary *manage.Node) error {
+func join(ctx context.Context, s *session.Session, rs []*session.Remote, facts []manage.Fact, primary *nodelist.Node) error {
 	if err := s.Run(ctx, rs[0], meetCommand(rs[1], facts[1].CPort)...); err != nil {
 		return err
 	}

@@ -4,14 +4,15 @@ import (
 	"context"
 	"slices"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 // earlierJoin reports whether an interrupted run with the same role could have left the new node in its present state. If so, it
 // returns the node's own entry. Such a node has met the cluster, and has either no data and no role, or the requested role.
-func earlierJoin(ctx context.Context, c *session.Cluster, newcomer *session.Remote, role AddOptions) (none manage.Node, resumes bool) {
-	var known []manage.Node
+func earlierJoin(ctx context.Context, c *session.Cluster, newcomer *session.Remote, role AddOptions) (none nodelist.Node, resumes bool) {
+	var known []nodelist.Node
 	err := newcomer.RetryWhileBusy(ctx, session.BusyTimeout, func() (err error) {
 		known, err = newcomer.Nodes(ctx)
 		return err
@@ -19,7 +20,7 @@ func earlierJoin(ctx context.Context, c *session.Cluster, newcomer *session.Remo
 	self := session.Myself(known)
 	listed := manage.Find(c.Nodes, self.ID)
 	member := listed != nil
-	foreign := func(n manage.Node) bool {
+	foreign := func(n nodelist.Node) bool {
 		return n.ID != self.ID && !n.Has("handshake") && manage.Find(c.Nodes, n.ID) == nil
 	}
 	switch {
@@ -35,7 +36,7 @@ func earlierJoin(ctx context.Context, c *session.Cluster, newcomer *session.Remo
 	default:
 		keys, err := newcomer.TotalKeys(ctx)
 		resumes = err == nil && keys == 0 && self.Slots.Empty() && len(self.Importing) == 0 &&
-			!slices.ContainsFunc(c.Nodes, func(n manage.Node) bool { return n.Primary == self.ID })
+			!slices.ContainsFunc(c.Nodes, func(n nodelist.Node) bool { return n.Primary == self.ID })
 	}
 	if !resumes {
 		return none, false

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sextantdb/sextant/cluster/tools/manage"
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/tools/plural"
 	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/resp"
@@ -19,8 +19,8 @@ type Selection struct {
 }
 
 // choose returns the selected members, sorted by address.
-func (sel Selection) choose(ctx context.Context, nodes []manage.Node) (chosen []*manage.Node, err error) {
-	named := make([]*manage.Node, len(sel.Nodes))
+func (sel Selection) choose(ctx context.Context, nodes []nodelist.Node) (chosen []*nodelist.Node, err error) {
+	named := make([]*nodelist.Node, len(sel.Nodes))
 	for i, name := range sel.Nodes {
 		if named[i], err = session.FindNode(ctx, nodes, name); err != nil {
 			return nil, err
@@ -36,7 +36,7 @@ func (sel Selection) choose(ctx context.Context, nodes []manage.Node) (chosen []
 	if len(chosen) == 0 {
 		return nil, session.Errorf(session.ListAdvice, "no node matches the selection")
 	}
-	slices.SortFunc(chosen, func(a, b *manage.Node) int { return cmp.Or(cmp.Compare(a.Host, b.Host), a.Port-b.Port) })
+	slices.SortFunc(chosen, func(a, b *nodelist.Node) int { return cmp.Or(cmp.Compare(a.Host, b.Host), a.Port-b.Port) })
 	return chosen, nil
 }
 

@@ -9,12 +9,13 @@ import (
 	"strconv"
 
 	"github.com/sextantdb/sextant/cluster/membership/health"
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 // inView makes a condition of a test on a node's CLUSTER NODES reply.
-func inView(test func(nodes []manage.Node) error) session.Condition {
+func inView(test func(nodes []nodelist.Node) error) session.Condition {
 	return func(ctx context.Context, r *session.Remote) error {
 		nodes, err := r.Nodes(ctx)
 		if err != nil {
@@ -42,7 +43,7 @@ func meetCommand(seed *session.Remote, busPort int) []string {
 
 // connectedTo holds on a node that has a bus connection to each of peers.
 func connectedTo(peers []manage.Fact) session.Condition {
-	return inView(func(nodes []manage.Node) error {
+	return inView(func(nodes []nodelist.Node) error {
 		for _, peer := range peers {
 			switch n := manage.Find(nodes, peer.ID); {
 			case n == nil:
@@ -59,7 +60,7 @@ func connectedTo(peers []manage.Fact) session.Condition {
 
 // seesReplicas holds on a node that sees the given assignment, from replica id to primary id.
 func seesReplicas(primaryOf map[string]string) session.Condition {
-	return inView(func(nodes []manage.Node) error {
+	return inView(func(nodes []nodelist.Node) error {
 		for i := range nodes {
 			if want, ok := primaryOf[nodes[i].ID]; ok && nodes[i].Primary != want {
 				return fmt.Errorf("it does not see %s as a replica of %s", nodes[i].Addr(), want)
@@ -146,7 +147,7 @@ func voteReleased(id string) session.Condition {
 
 // failedOver holds on a node that sees no slots on any of ids.
 func failedOver(ids ...string) session.Condition {
-	return inView(func(nodes []manage.Node) error {
+	return inView(func(nodes []nodelist.Node) error {
 		for _, id := range ids {
 			if n := manage.Find(nodes, id); n != nil && !n.Slots.Empty() {
 				return fmt.Errorf("no replica has taken over slots %s from %s", n.Slots.Brief(), n.Addr())

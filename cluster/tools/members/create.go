@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/cluster/tools/session"
 )
@@ -42,7 +43,7 @@ type creation struct {
 	rs      []*session.Remote
 	facts   []manage.Fact
 	layout  *manage.Plan
-	earlier []manage.Node // see earlierProgress
+	earlier []nodelist.Node // see earlierProgress
 }
 
 func newCreation(ctx context.Context, s *session.Session, rs []*session.Remote, replicas int) (*creation, error) {
@@ -165,7 +166,7 @@ func votersCommand(ids []string) []string {
 	return append([]string{"CLUSTER", "VOTERS"}, ids[:min(len(ids), maxNamedVoters)]...)
 }
 
-func (c *creation) matchesLayout(nodes []manage.Node) error {
+func (c *creation) matchesLayout(nodes []nodelist.Node) error {
 	if len(nodes) != len(c.rs) {
 		return fmt.Errorf("it lists %d nodes instead of %d", len(nodes), len(c.rs))
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/cluster/tools/plural"
 	"github.com/sextantdb/sextant/cluster/tools/session"
@@ -121,7 +122,7 @@ func checkUnused(ctx context.Context, r *session.Remote) error {
 }
 
 // mayDropSlots explains why n cannot be removed together with its slots, or returns nil.
-func (o DelOptions) mayDropSlots(c *session.Cluster, n *manage.Node) error {
+func (o DelOptions) mayDropSlots(c *session.Cluster, n *nodelist.Node) error {
 	replicas := manage.SurvivingReplicas(c.Seen, c.Nodes, n.ID)
 	switch {
 	case c.Reachable(n.ID):
@@ -142,7 +143,7 @@ func (o DelOptions) mayDropSlots(c *session.Cluster, n *manage.Node) error {
 }
 
 // dropSlotsAdvice names the nodes whose files may hold the keys of a primary. It offers to drop the slots only if none of them runs.
-func dropSlotsAdvice(c *session.Cluster, primary *manage.Node) string {
+func dropSlotsAdvice(c *session.Cluster, primary *nodelist.Node) string {
 	var holders []string
 	for i := range c.Seen {
 		if seen := &c.Seen[i]; seen.Want == primary.ID || manage.Find(c.Nodes, seen.Want).Primary == primary.ID {

@@ -3,6 +3,7 @@ package members
 import (
 	"context"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/membership/slotplan"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/cluster/tools/plural"
@@ -11,7 +12,7 @@ import (
 
 // planDrain plans to move all slots away from n and then remove it. The removal is planned afterwards, because a primary
 // without slots and its replicas may join another shard by themselves.
-func planDrain(ctx context.Context, opts session.Options, addr string, n *manage.Node, o MoveOptions) (*session.Plan[Removed], error) {
+func planDrain(ctx context.Context, opts session.Options, addr string, n *nodelist.Node, o MoveOptions) (*session.Plan[Removed], error) {
 	drain, err := planMoves(ctx, opts, addr, o, func(c *session.Cluster) ([]manage.Transfers, error) {
 		batches := planSlots(ctx, c, slotplan.Without(c.Nodes, n.ID))
 		if len(batches) == 0 {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/cluster/tools/session"
 )
@@ -113,7 +114,7 @@ func AwaitSuccessor(ctx context.Context, opts session.Options, addr string) erro
 	return err
 }
 
-func checkFailover(o *session.Observation, replica, primary *manage.Node, mode FailoverMode) error {
+func checkFailover(o *session.Observation, replica, primary *nodelist.Node, mode FailoverMode) error {
 	switch {
 	case !o.Reachable(replica.ID):
 		return session.Errorf("Start it, or name another replica.", "replica %s is unreachable", replica.Addr())
@@ -138,7 +139,7 @@ func needsTakeover(replica session.Vitals) bool {
 }
 
 // takeoverAdvice names the ways to replace a failed primary, for a replica that needs a takeover.
-func takeoverAdvice(o *session.Observation, replica, primary *manage.Node) string {
+func takeoverAdvice(o *session.Observation, replica, primary *nodelist.Node) string {
 	for _, n := range manage.SurvivingReplicas(o.Seen, o.Nodes, primary.ID) {
 		if o.InSync(n) {
 			return "Promote " + n.Addr() + " instead, which is in sync. --takeover would lose the acknowledged writes that " + replica.Addr() + " lacks."
@@ -153,10 +154,10 @@ func takeoverAdvice(o *session.Observation, replica, primary *manage.Node) strin
 
 // bestReplica returns the replica that should replace a primary, or nil. It prefers one that is in
 // sync, then one whose disk answers, then one that has built its search indexes, then the highest replication offset.
-func bestReplica(o *session.Observation, primary string) (best *manage.Node) {
-	builds := func(n *manage.Node) bool { return o.Vitals[n.ID].BuildsIndexes() }
-	waits := func(n *manage.Node) bool { return waitsForDisk(o.Vitals[n.ID]) }
-	offset := func(n *manage.Node) int64 { return o.Vitals[n.ID].Number("slave_repl_offset") }
+func bestReplica(o *session.Observation, primary string) (best *nodelist.Node) {
+	builds := func(n *nodelist.Node) bool { return o.Vitals[n.ID].BuildsIndexes() }
+	waits := func(n *nodelist.Node) bool { return waitsForDisk(o.Vitals[n.ID]) }
+	offset := func(n *nodelist.Node) int64 { return o.Vitals[n.ID].Number("slave_repl_offset") }
 	for _, n := range manage.SurvivingReplicas(o.Seen, o.Nodes, primary) {
 		interchangeable := best != nil && o.Up(primary) && o.InSync(n) && o.InSync(best) // a handover loses no write
 		switch {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/cluster/tools/plural"
 	"github.com/sextantdb/sextant/cluster/tools/session"
@@ -116,7 +117,7 @@ func (m *mover) countKeys(ctx context.Context, slots slot.Set) (manage.KeyCounts
 	return counts, nil
 }
 
-func describeRepair(nodes []manage.Node, r *manage.Repair) string {
+func describeRepair(nodes []nodelist.Node, r *manage.Repair) string {
 	addr := func(id string) string {
 		if n := manage.Find(nodes, id); n != nil {
 			return n.Addr()

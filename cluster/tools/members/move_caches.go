@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/cluster/membership/capacity"
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/membership/slotplan"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/cluster/tools/session"
@@ -108,7 +109,7 @@ func measureProtected(ctx context.Context, c *session.Cluster, shards []slotplan
 }
 
 // checkProtectedShrink is checkShrink for the protected keys. infos has the INFO of each primary.
-func checkProtectedShrink(ctx context.Context, c *session.Cluster, primaries []manage.Node, infos []session.Vitals, shards int) (err error) {
+func checkProtectedShrink(ctx context.Context, c *session.Cluster, primaries []nodelist.Node, infos []session.Vitals, shards int) (err error) {
 	if !session.SameCaches(infos...) {
 		return session.ErrUnmeasured
 	}

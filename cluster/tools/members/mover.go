@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/resp"
@@ -129,7 +130,7 @@ func inDoubt(err error) bool {
 
 // currentPrimary returns the primary of the shard that id belonged to, or nil if it has none. It
 // asks that node first, because its view is the most recent.
-func (m *mover) currentPrimary(ctx context.Context, id string) *manage.Node {
+func (m *mover) currentPrimary(ctx context.Context, id string) *nodelist.Node {
 	for _, witness := range append([]string{id}, m.primaries...) {
 		nodes, err := m.cluster.Remotes[witness].Nodes(ctx)
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/membership/health"
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/cluster/tools/session"
 )
@@ -25,7 +26,7 @@ func waitsForDisk(v session.Vitals) bool { return v.Number("disk_wait_ms") >= sl
 
 // handOverToAny hands a shard over to the replica first, or to another one if the disk of first turns out to hang. It returns the
 // replica that it tried last.
-func handOverToAny(ctx context.Context, s *session.Session, o *session.Observation, first *manage.Node) (*manage.Node, error) {
+func handOverToAny(ctx context.Context, s *session.Session, o *session.Observation, first *nodelist.Node) (*nodelist.Node, error) {
 	err := requestPromotion(ctx, s, o, first, Handover, 1)
 	if err == nil {
 		return first, awaitPromotion(ctx, s, o, first)
@@ -46,7 +47,7 @@ func handOverToAny(ctx context.Context, s *session.Session, o *session.Observati
 }
 
 // promote makes a replica the primary of its shard, and waits until the connected members agree.
-func promote(ctx context.Context, s *session.Session, o *session.Observation, replica *manage.Node, mode FailoverMode) error {
+func promote(ctx context.Context, s *session.Session, o *session.Observation, replica *nodelist.Node, mode FailoverMode) error {
 	if err := requestPromotion(ctx, s, o, replica, mode, failoverAttempts); err != nil {
 		return err
 	}
@@ -54,7 +55,7 @@ func promote(ctx context.Context, s *session.Session, o *session.Observation, re
 }
 
 // requestPromotion returns when the replica sees itself as the primary.
-func requestPromotion(ctx context.Context, s *session.Session, o *session.Observation, replica *manage.Node, mode FailoverMode, attempts int) (err error) {
+func requestPromotion(ctx context.Context, s *session.Session, o *session.Observation, replica *nodelist.Node, mode FailoverMode, attempts int) (err error) {
 	r, promoted := o.Remotes[replica.ID], seenAsPrimary(replica)
 	argv, patience := []string{"CLUSTER", "FAILOVER"}, handoverTimeout
 	if mode != Handover {
@@ -74,8 +75,8 @@ func requestPromotion(ctx context.Context, s *session.Session, o *session.Observ
 	return err
 }
 
-func seenAsPrimary(replica *manage.Node) session.Condition {
-	return inView(func(nodes []manage.Node) error {
+func seenAsPrimary(replica *nodelist.Node) session.Condition {
+	return inView(func(nodes []nodelist.Node) error {
 		if n := manage.Find(nodes, replica.ID); n == nil || n.Replica() {
 			return fmt.Errorf("it does not see %s as a primary", replica.Addr())
 		}
@@ -85,7 +86,7 @@ func seenAsPrimary(replica *manage.Node) session.Condition {
 
 // awaitPromotion waits until the connected members see replica as the primary. It does without those that cannot learn it, because
 // they have failed meanwhile or their disks are stalled.
-func awaitPromotion(ctx context.Context, s *session.Session, o *session.Observation, replica *manage.Node) error {
+func awaitPromotion(ctx context.Context, s *session.Session, o *session.Observation, replica *nodelist.Node) error {
 	var connected []*session.Remote
 	ids := map[*session.Remote]string{}
 	for id, r := range o.Remotes {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/cluster/tools/plural"
 	"github.com/sextantdb/sextant/cluster/tools/session"
@@ -126,7 +127,7 @@ func recoverQuorum(ctx context.Context, s *session.Session, c *session.Cluster, 
 }
 
 // verifyStillGone fails if a node whose data the plan gives up has returned since the plan was made.
-func verifyStillGone(ctx context.Context, s *session.Session, c *session.Cluster, gone ...*manage.Node) error {
+func verifyStillGone(ctx context.Context, s *session.Session, c *session.Cluster, gone ...*nodelist.Node) error {
 	c, err := s.Refresh(ctx, c, session.BusyTimeout)
 	if err != nil {
 		return err
@@ -142,7 +143,7 @@ func verifyStillGone(ctx context.Context, s *session.Session, c *session.Cluster
 // replacePrimary promotes a replica of a primary that is gone for good. A replica that has not
 // synchronized since it started does not stand for election by itself. FORCE makes it stand, and
 // TAKEOVER promotes it if the voters refuse.
-func replacePrimary(ctx context.Context, s *session.Session, c *session.Cluster, dead *manage.Node) (err error) {
+func replacePrimary(ctx context.Context, s *session.Session, c *session.Cluster, dead *nodelist.Node) (err error) {
 	for _, mode := range []string{"FORCE", "TAKEOVER"} {
 		if replica := successorOf(ctx, c, dead.ID); replica != nil {
 			_ = s.Run(ctx, replica, "CLUSTER", "FAILOVER", mode) // it may have been elected meanwhile; await decides

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/membership/slotplan"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/cluster/tools/plural"
@@ -72,7 +73,7 @@ func PlanReshard(ctx context.Context, opts session.Options, addr string, from []
 			}
 			named[n.ID] = true
 		}
-		var sources []manage.Node
+		var sources []nodelist.Node
 		for _, n := range nodes {
 			if n.ID != target.ID && !n.Replica() && !n.Slots.Empty() && (slices.Contains(from, "all") || named[n.ID]) {
 				sources = append(sources, n)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/membership/health"
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/membership/tolerance"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/cluster/tools/plural"
@@ -51,7 +52,7 @@ type Restarted struct {
 type rollout struct {
 	*session.Session
 	RestartOptions
-	members []manage.Node // as planned; all of them must be healthy before each step
+	members []nodelist.Node // as planned; all of them must be healthy before each step
 	now     *session.Observation
 }
 
@@ -81,7 +82,7 @@ func PlanRollingRestart(ctx context.Context, opts session.Options, addr string, 
 	if err != nil {
 		return nil, err
 	}
-	slices.SortStableFunc(nodes, func(a, b *manage.Node) int { return min(a.Slots.Len(), 1) - min(b.Slots.Len(), 1) })
+	slices.SortStableFunc(nodes, func(a, b *nodelist.Node) int { return min(a.Slots.Len(), 1) - min(b.Slots.Len(), 1) })
 	plan := &session.Plan[[]Restarted]{Session: r.Session}
 	for _, n := range nodes {
 		downtime, err := r.checkStop(n)
@@ -109,7 +110,7 @@ func PlanRollingRestart(ctx context.Context, opts session.Options, addr string, 
 }
 
 // standIn returns the replica that serves n's slots during its restart, or nil.
-func (r *rollout) standIn(n *manage.Node) *manage.Node {
+func (r *rollout) standIn(n *nodelist.Node) *nodelist.Node {
 	if n.Slots.Empty() {
 		return nil
 	}
@@ -117,7 +118,7 @@ func (r *rollout) standIn(n *manage.Node) *manage.Node {
 }
 
 // reloads reports whether n's keys survive its restart only on disk.
-func (r *rollout) reloads(n *manage.Node) bool { return !n.Slots.Empty() && r.standIn(n) == nil }
+func (r *rollout) reloads(n *nodelist.Node) bool { return !n.Slots.Empty() && r.standIn(n) == nil }
 
 var errDataLoss = errors.New("it may have lost data")
 
@@ -141,7 +142,7 @@ func checkReload(before, after session.Vitals) error {
 }
 
 // checkStop fails if n must not be stopped now. Otherwise it says why requests will fail, or returns "".
-func (r *rollout) checkStop(n *manage.Node) (downtime string, err error) {
+func (r *rollout) checkStop(n *nodelist.Node) (downtime string, err error) {
 	model := r.now.Model()
 	cluster := model.Tolerance()
 	for i := range cluster.Nodes {
@@ -161,7 +162,7 @@ func (r *rollout) checkStop(n *manage.Node) (downtime string, err error) {
 	return downtime, nil
 }
 
-func (r *rollout) restartAll(ctx context.Context, nodes []*manage.Node) (done []Restarted, err error) {
+func (r *rollout) restartAll(ctx context.Context, nodes []*nodelist.Node) (done []Restarted, err error) {
 	report := r.Session.Progress
 	r.Session.Progress = nil // one line for each node is enough
 	for i, n := range nodes {
@@ -224,7 +225,7 @@ func (r *rollout) restartOne(ctx context.Context, id string) error {
 	return nil
 }
 
-func (r *rollout) handOverTo(ctx context.Context, replica *manage.Node) error {
+func (r *rollout) handOverTo(ctx context.Context, replica *nodelist.Node) error {
 	caughtUp := func() error {
 		if health.ParseReport(r.now.Vitals[replica.Primary]).ReplicasBehind {
 			return errors.New("it is too far behind for a handover")

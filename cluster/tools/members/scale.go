@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/membership/placement"
 	"github.com/sextantdb/sextant/cluster/membership/slotplan"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
@@ -42,7 +43,7 @@ type scaling struct {
 	ScaleOptions
 	shape   ShapeStatus      // when planning began
 	cluster *session.Cluster // the latest snapshot
-	nodes   []manage.Node    // at the time of planning, without witnesses, in the order of host names
+	nodes   []nodelist.Node  // at the time of planning, without witnesses, in the order of host names
 
 	leaders  []string          // one node of each resulting shard
 	detach   []string          // leaders that are replicas now, and start a new shard
@@ -129,7 +130,7 @@ func (s *scaling) obstacle(ctx context.Context) (temporary bool, err error) {
 		}
 		s.nodes = append(s.nodes, n)
 	}
-	slices.SortFunc(s.nodes, func(a, b manage.Node) int {
+	slices.SortFunc(s.nodes, func(a, b nodelist.Node) int {
 		return cmp.Or(placement.CompareNames(a.Name, b.Name), placement.CompareNames(a.Addr(), b.Addr()))
 	})
 	if need := s.Shards * (1 + max(s.Replicas, 0)); len(s.nodes) < need {
@@ -155,7 +156,7 @@ func staysSpare(ctx context.Context, r *session.Remote) error {
 func (s *scaling) decide() {
 	members := make([]placement.Member, len(s.nodes))
 	for i, n := range s.nodes {
-		primary := slices.IndexFunc(s.nodes, func(p manage.Node) bool { return p.ID == n.Primary && !p.Replica() })
+		primary := slices.IndexFunc(s.nodes, func(p nodelist.Node) bool { return p.ID == n.Primary && !p.Replica() })
 		if primary < 0 {
 			primary = i
 		}
@@ -181,7 +182,7 @@ func (s *scaling) decide() {
 }
 
 // shardPrimary returns the current primary of the shard that a node is in.
-func shardPrimary(nodes []manage.Node, id string) string {
+func shardPrimary(nodes []nodelist.Node, id string) string {
 	if n := manage.Find(nodes, id); n != nil && n.Replica() {
 		return n.Primary
 	}
@@ -189,7 +190,7 @@ func shardPrimary(nodes []manage.Node, id string) string {
 }
 
 // primaries returns the current primaries of the leaders' shards. It fails if two leaders have come to share one.
-func (s *scaling) primaries(nodes []manage.Node) (map[string]bool, error) {
+func (s *scaling) primaries(nodes []nodelist.Node) (map[string]bool, error) {
 	ids := map[string]bool{}
 	for _, id := range s.leaders {
 		ids[shardPrimary(nodes, id)] = true
@@ -201,12 +202,12 @@ func (s *scaling) primaries(nodes []manage.Node) (map[string]bool, error) {
 }
 
 // slotGoals spreads all slots evenly over the shards of the leaders.
-func (s *scaling) slotGoals(nodes []manage.Node) ([]slotplan.Shard, error) {
+func (s *scaling) slotGoals(nodes []nodelist.Node) ([]slotplan.Shard, error) {
 	primaries, err := s.primaries(nodes)
 	if err != nil {
 		return nil, err
 	}
-	var involved []manage.Node
+	var involved []nodelist.Node
 	weights := map[string]float32{}
 	for _, n := range nodes {
 		if primaries[n.ID] {
@@ -266,7 +267,7 @@ func (s *scaling) describe(ctx context.Context, plan *session.Plan[Scaled]) erro
 }
 
 // checkCommands fails if a node refuses a command that the plan sends it. In nodes, the new shards have started.
-func (s *scaling) checkCommands(ctx context.Context, nodes []manage.Node, batches []manage.Transfers) error {
+func (s *scaling) checkCommands(ctx context.Context, nodes []nodelist.Node, batches []manage.Transfers) error {
 	for _, n := range s.nodes {
 		var commands []string
 		if leader, stays := s.leaderOf[n.ID]; slices.Contains(s.detach, n.ID) || stays && n.Primary != shardPrimary(nodes, leader) {

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/sleep"
-	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
@@ -197,7 +197,7 @@ func PlanShape(ctx context.Context, opts session.Options, addr string, o ShapeOp
 	return plan, nil
 }
 
-func dataNodes(nodes []manage.Node) int {
+func dataNodes(nodes []nodelist.Node) int {
 	names := map[string]bool{} // a replaced node has the name of its successor
 	for _, n := range nodes {
 		if !n.Witness && !n.Has("handshake") {
@@ -260,7 +260,7 @@ func (e *shapeEntry) checkSeeds(ctx context.Context, o ShapeOptions) error {
 			return err
 		}
 		nodes, err := seed.Nodes(ctx)
-		hasSlots := slices.ContainsFunc(nodes, func(n manage.Node) bool { return !n.Slots.Empty() })
+		hasSlots := slices.ContainsFunc(nodes, func(n nodelist.Node) bool { return !n.Slots.Empty() })
 		mayHaveSlots := err != nil && !errors.Is(err, syscall.ECONNREFUSED)
 		if hasSlots && dataNodes(nodes) > o.nodes() || mayHaveSlots && len(ips) > o.nodes() {
 			return session.Errorf("Repair the cluster first, and remove nodes afterwards.", "%s is unavailable, so the surplus nodes cannot be drained", e.addr)
@@ -272,7 +272,7 @@ func (e *shapeEntry) checkSeeds(ctx context.Context, o ShapeOptions) error {
 // checkShrink fails unless the keys fit into fewer shards, which may evict only from cache databases. The nodes choose which shards
 // stay, so it checks each.
 func checkShrink(ctx context.Context, c *session.Cluster, shards int) (err error) {
-	primaries := slices.DeleteFunc(slices.Clone(c.Nodes), func(n manage.Node) bool { return n.Slots.Empty() })
+	primaries := slices.DeleteFunc(slices.Clone(c.Nodes), func(n nodelist.Node) bool { return n.Slots.Empty() })
 	if len(primaries) <= shards {
 		return nil
 	}

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/membership/shape"
-	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
@@ -45,9 +45,9 @@ func planRetirement(ctx context.Context, c *session.Cluster, o ShapeOptions, pla
 }
 
 // viewOf returns the part of a view from which the planner chooses the retiring nodes.
-func viewOf(nodes []manage.Node) *topology.View {
+func viewOf(nodes []nodelist.Node) *topology.View {
 	v := &topology.View{}
-	for _, n := range slices.SortedFunc(slices.Values(nodes), func(a, b manage.Node) int { return cmp.Compare(a.ID, b.ID) }) {
+	for _, n := range slices.SortedFunc(slices.Values(nodes), func(a, b nodelist.Node) int { return cmp.Compare(a.ID, b.ID) }) {
 		id, _ := bus.ParseNodeID(n.ID)
 		v.Nodes = append(v.Nodes, topology.Node{
 			ID: id, IP: n.Host, Host: n.Name, Port: uint16(n.Port), Zone: n.Zone, Witness: n.Witness, Handshake: n.Has("handshake"),

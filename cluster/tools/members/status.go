@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/membership/health"
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/membership/tolerance"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/cluster/tools/session"
@@ -99,7 +100,7 @@ func (m *Monitor) Status(ctx context.Context) (_ *ClusterStatus, err error) {
 }
 
 // firstSlot returns the lowest slot of n's shard, or slot.Count if it has none.
-func firstSlot(o *session.Observation, n *manage.Node) int {
+func firstSlot(o *session.Observation, n *nodelist.Node) int {
 	if primary := manage.Find(o.Nodes, cmp.Or(n.Primary, n.ID)); primary != nil {
 		if first, ok := primary.Slots.Next(0); ok {
 			return int(first)
@@ -109,13 +110,13 @@ func firstSlot(o *session.Observation, n *manage.Node) int {
 }
 
 // byShard returns the members in the order of ClusterStatus.Nodes.
-func byShard(o *session.Observation) (nodes []*manage.Node) {
+func byShard(o *session.Observation) (nodes []*nodelist.Node) {
 	for i := range o.Nodes {
 		if !o.Nodes[i].Has("handshake") {
 			nodes = append(nodes, &o.Nodes[i])
 		}
 	}
-	slices.SortFunc(nodes, func(a, b *manage.Node) int {
+	slices.SortFunc(nodes, func(a, b *nodelist.Node) int {
 		return cmp.Or(firstSlot(o, a)-firstSlot(o, b), cmp.Compare(cmp.Or(a.Primary, a.ID), cmp.Or(b.Primary, b.ID)),
 			cmp.Compare(a.Primary, b.Primary), cmp.Compare(a.Host, b.Host), a.Port-b.Port)
 	})
@@ -131,7 +132,7 @@ func listNodes(o *session.Observation, verdict health.Verdict) (out []NodeStatus
 	return out
 }
 
-func usageOf(o *session.Observation, n *manage.Node) *Usage {
+func usageOf(o *session.Observation, n *nodelist.Node) *Usage {
 	v := o.Vitals[n.ID]
 	if v == nil {
 		return nil

@@ -3,6 +3,7 @@ package members
 import (
 	"slices"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/membership/tolerance"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/cluster/tools/session"
@@ -11,7 +12,7 @@ import (
 // This file describes plans as changes of a layout, for Plan.WarnOfZoneRisk.
 
 // afterJoin adds a node. primary is nil unless it becomes a replica.
-func afterJoin(added *session.Node, host string, primary *manage.Node) func([]tolerance.Node) []tolerance.Node {
+func afterJoin(added *session.Node, host string, primary *nodelist.Node) func([]tolerance.Node) []tolerance.Node {
 	n := tolerance.Node{ID: added.ID, Addr: added.Addr, Host: host, Zone: added.Zone, Witness: added.Witness, Up: true, InSync: true}
 	if primary != nil {
 		n.Primary = primary.ID

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 )
 
@@ -73,32 +74,32 @@ func ParseTarget(text string) (t Target, err error) {
 }
 
 // FindNode returns the member that an operator named by address, URL, id or unique id prefix.
-func FindNode(ctx context.Context, nodes []manage.Node, name string) (*manage.Node, error) {
+func FindNode(ctx context.Context, nodes []nodelist.Node, name string) (*nodelist.Node, error) {
 	target, err := ParseTarget(name)
 	if err != nil {
 		return nil, err
 	}
 	name = target.Addr
-	matches := func(n *manage.Node) bool { return strings.HasPrefix(n.ID, strings.ToLower(name)) }
-	announces := func(n manage.Node) bool { return n.Name != "" && n.Name+":"+strconv.Itoa(n.Port) == name }
+	matches := func(n *nodelist.Node) bool { return strings.HasPrefix(n.ID, strings.ToLower(name)) }
+	announces := func(n nodelist.Node) bool { return n.Name != "" && n.Name+":"+strconv.Itoa(n.Port) == name }
 	switch {
 	case manage.Find(nodes, name) != nil:
-		matches = func(n *manage.Node) bool { return n.ID == name || n.Addr() == name }
+		matches = func(n *nodelist.Node) bool { return n.ID == name || n.Addr() == name }
 	case strings.Contains(name, ":"):
 		route, err := lookUp(ctx, name)
 		if err != nil && slices.ContainsFunc(nodes, announces) { // the name of a dead member may no longer resolve
-			matches = func(n *manage.Node) bool { return announces(*n) }
+			matches = func(n *nodelist.Node) bool { return announces(*n) }
 			break
 		} else if err != nil {
 			return nil, err
 		}
-		matches = func(n *manage.Node) bool {
+		matches = func(n *nodelist.Node) bool {
 			return slices.Contains(route.Addrs, net.JoinHostPort(n.Host, strconv.Itoa(n.Port)))
 		}
 	case len(name) < minIDPrefix:
 		return nil, Errorf(ListAdvice, "%q is too short: an id prefix needs %d characters", name, minIDPrefix)
 	}
-	var found *manage.Node
+	var found *nodelist.Node
 	for i := range nodes {
 		if n := &nodes[i]; matches(n) {
 			if found != nil {
@@ -114,7 +115,7 @@ func FindNode(ctx context.Context, nodes []manage.Node, name string) (*manage.No
 }
 
 // FindPrimary is FindNode for an argument that must name a primary.
-func FindPrimary(ctx context.Context, nodes []manage.Node, name string) (*manage.Node, error) {
+func FindPrimary(ctx context.Context, nodes []nodelist.Node, name string) (*nodelist.Node, error) {
 	n, err := FindNode(ctx, nodes, name)
 	if err == nil && n.Replica() {
 		return nil, Errorf(ListAdvice, "%s is not a primary", n.Addr())

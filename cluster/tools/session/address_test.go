@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/tools/manage"
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 )
 
 func FuzzParseTarget(f *testing.F) {
@@ -24,7 +24,7 @@ func FuzzParseTarget(f *testing.F) {
 }
 
 func TestFindNode(t *testing.T) {
-	nodes := []manage.Node{{ID: "abcd01", Host: "::1", Port: 1}, {ID: "abcd11", Host: "127.0.0.1", Port: 2}, {ID: "ffff00", Host: "127.0.0.1", Port: 2}}
+	nodes := []nodelist.Node{{ID: "abcd01", Host: "::1", Port: 1}, {ID: "abcd11", Host: "127.0.0.1", Port: 2}, {ID: "ffff00", Host: "127.0.0.1", Port: 2}}
 	for _, name := range []string{"abcd01", "ABCD0", "::1:1", "[::1]:1", "redis://u:p@[::1]:1"} {
 		n, err := FindNode(t.Context(), nodes, name)
 		require.NoError(t, err, name)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/membership/health"
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/resp"
 )
@@ -27,7 +28,7 @@ const (
 // Cluster is a snapshot of an existing cluster.
 type Cluster struct {
 	Entry   *Remote            // the node that the operator named
-	Nodes   []manage.Node      // the members according to entry
+	Nodes   []nodelist.Node    // the members according to entry
 	Seen    []manage.Seen      // the view of each member that has an address
 	Remotes map[string]*Remote // by node id, for each of seen
 
@@ -168,7 +169,7 @@ func (c *Cluster) Status() manage.Status {
 
 // Placement returns the members with the unreachable ones marked as failed, so that a plan does
 // not rely on a node whose failure the cluster has yet to detect.
-func (c *Cluster) Placement() []manage.Node {
+func (c *Cluster) Placement() []nodelist.Node {
 	nodes := slices.Clone(c.Nodes)
 	for i := range nodes {
 		if n := &nodes[i]; !c.Reachable(n.ID) {
@@ -179,17 +180,17 @@ func (c *Cluster) Placement() []manage.Node {
 }
 
 // Myself returns the line of the node that produced a CLUSTER NODES reply.
-func Myself(nodes []manage.Node) *manage.Node {
+func Myself(nodes []nodelist.Node) *nodelist.Node {
 	for i := range nodes {
 		if nodes[i].Has("myself") {
 			return &nodes[i]
 		}
 	}
-	return &manage.Node{}
+	return &nodelist.Node{}
 }
 
 // Describe converts n, one of nodes, to a result.
-func Describe(nodes []manage.Node, n *manage.Node) Node {
+func Describe(nodes []nodelist.Node, n *nodelist.Node) Node {
 	out := Node{Addr: n.Addr(), ID: n.ID, Role: "primary", Slots: n.Slots.String(), SlotSummary: n.Slots.Brief(), Zone: n.Zone, Witness: n.Witness, Hostname: n.Name}
 	if n.Replica() {
 		out.Role = "replica"

@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/membership/peers"
-	"github.com/sextantdb/sextant/cluster/tools/manage"
 )
 
 // useNameServer makes every name resolve to 127.0.0.2 and 127.0.0.1 after a delay.
@@ -102,7 +102,7 @@ func TestResolveChoosesAnAddressThatAccepts(t *testing.T) {
 func TestFindNodeMatchesEveryAddressOfAName(t *testing.T) {
 	useNameServer(t, 0)
 	addr, port := listenOnSecondAddress(t)
-	nodes := []manage.Node{{ID: "running", Host: "127.0.0.1", Port: port}, {ID: "dead", Host: "127.0.0.2", Port: port}}
+	nodes := []nodelist.Node{{ID: "running", Host: "127.0.0.1", Port: port}, {ID: "dead", Host: "127.0.0.2", Port: port}}
 	for i := range nodes {
 		found, err := FindNode(t.Context(), nodes[i:i+1], addr)
 		require.NoError(t, err)

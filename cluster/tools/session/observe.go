@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/sextantdb/sextant/cluster/membership/health"
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/resp"
 )
@@ -186,7 +187,7 @@ func (o *Observation) Votes() map[string]int {
 }
 
 // InSync reports whether a member holds a current copy of its shard.
-func (o *Observation) InSync(n *manage.Node) bool {
+func (o *Observation) InSync(n *nodelist.Node) bool {
 	v := o.Vitals[n.ID]
 	switch {
 	case v == nil || v["in_sync_member"] == "0": // Redis lacks the field

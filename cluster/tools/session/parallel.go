@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sextantdb/sextant/cluster/tools/manage"
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 )
 
 // OnAll runs f for all remotes concurrently and returns the earliest error, prefixed with the node's address.
@@ -41,7 +41,7 @@ func Reporting(report func(), work func() error) error {
 }
 
 // Primaries returns the reachable primaries, and their clients in the same order.
-func (c *Cluster) Primaries() (nodes []*manage.Node, rs []*Remote) {
+func (c *Cluster) Primaries() (nodes []*nodelist.Node, rs []*Remote) {
 	for i := range c.Nodes {
 		if n := &c.Nodes[i]; !n.Replica() && c.Reachable(n.ID) {
 			nodes, rs = append(nodes, n), append(rs, c.Remotes[n.ID])

@@ -28,8 +28,8 @@ type Options struct {
 	// SkipModuleKeys leaves out the keys of module types in a backup or in the source of an import, instead of failing.
 	SkipModuleKeys bool
 	// Storage and Codec apply to the path of a backup. If nil, backups are plain files on the local file system.
-	Storage Storage
-	Codec   Codec
+	Storage archive.Storage
+	Codec   archive.Codec
 }
 
 // passwords returns those to try, in order, for a new login.
@@ -99,12 +99,6 @@ func (e *Error) Error() string { return e.Message }
 func Errorf(advice, format string, args ...any) error {
 	return &Error{Message: fmt.Sprintf(format, args...), Advice: advice}
 }
-
-// Storage holds the files of backups, for example in a bucket.
-type Storage = archive.Storage
-
-// Codec compresses and encrypts the files of backups.
-type Codec = archive.Codec
 
 // PasswordCandidates returns the whole contents of a password file, which a node's requirepass-file means, and then the contents without
 // the final line break that echo and editors add.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 )
 
@@ -12,7 +13,7 @@ import (
 func observeMember(second Vitals, flags ...string) *Observation {
 	return &Observation{
 		Cluster: &Cluster{
-			Nodes: []manage.Node{{ID: "a"}, {ID: "b", Flags: flags}},
+			Nodes: []nodelist.Node{{ID: "a"}, {ID: "b", Flags: flags}},
 			Seen:  []manage.Seen{{Addr: "a:1", Want: "a", Release: "0.12.0-dev"}, {Addr: "b:1", Want: "b", Release: second.Release()}},
 		},
 		Vitals: map[string]Vitals{"a": {"sextant_version": "0.12.0-dev", "cluster_feature_level": "5"}, "b": second},

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
@@ -202,7 +203,7 @@ func (r *Remote) Status(ctx context.Context) (manage.Status, error) {
 }
 
 // Nodes runs CLUSTER NODES.
-func (r *Remote) Nodes(ctx context.Context) ([]manage.Node, error) {
+func (r *Remote) Nodes(ctx context.Context) ([]nodelist.Node, error) {
 	v, err := r.Call(ctx, QueryTimeout, "CLUSTER", "NODES")
 	if err != nil {
 		return nil, err

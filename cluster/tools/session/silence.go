@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/membership/peers"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 )
@@ -17,7 +18,7 @@ const briefTimeout = 1300 * time.Millisecond
 // membership is a node's place in its cluster. It is immutable.
 type membership struct {
 	id      string
-	members []manage.Node
+	members []nodelist.Node
 }
 
 // watch closes the socket of a new connection if the host is silent and the node has been replaced, or after SilenceLimit. Any other
@@ -36,7 +37,7 @@ func (r *Remote) watch(socket *timedSocket) {
 
 // replaced asks a random other member whether the node has failed and lost the slots that it had.
 func (m *membership) replaced(opts *Options) bool {
-	others := slices.DeleteFunc(slices.Clone(m.members), func(n manage.Node) bool { return n.ID == m.id })
+	others := slices.DeleteFunc(slices.Clone(m.members), func(n nodelist.Node) bool { return n.ID == m.id })
 	other := others[rand.IntN(len(others))]
 	r := &Remote{IP: other.Host, Port: other.Port, Opts: opts}
 	defer r.Disconnect()

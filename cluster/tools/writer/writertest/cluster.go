@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/sextantdb/sextant/cluster/membership/nodelist"
 	"github.com/sextantdb/sextant/cluster/recovery/standby"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/cluster/tools/session"
@@ -66,8 +67,8 @@ func Start(fault Fault, after int) (*Cluster, error) {
 		}
 		id, n := strconv.Itoa(i), &node{slots: slot.SetOf(slots)}
 		c.listeners, c.Remotes[id] = append(c.listeners, l), s.NewRemote("127.0.0.1", l.Addr().(*net.TCPAddr).Port)
-		c.Nodes = append(c.Nodes, manage.Node{ID: id, Slots: n.slots})
-		c.Seen = append(c.Seen, manage.Seen{Want: id, Nodes: []manage.Node{{ID: id, Flags: []string{"myself"}}}})
+		c.Nodes = append(c.Nodes, nodelist.Node{ID: id, Slots: n.slots})
+		c.Seen = append(c.Seen, manage.Seen{Want: id, Nodes: []nodelist.Node{{ID: id, Flags: []string{"myself"}}}})
 		go func() {
 			for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
 				go c.serve(n, conn)
