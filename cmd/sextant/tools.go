@@ -108,6 +108,7 @@ func tools(t *terminal) *cobra.Command {
 	root.AddCommand(cluster, clientCommand(t), checkAOFCommand(t), versionCommand(t))
 	root.SetGlobalNormalizationFunc(canonicalFlag)
 	root.SetFlagErrorFunc(flagError)
+	showSwitchesPlainly(root)
 	return root
 }
 

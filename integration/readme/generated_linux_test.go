@@ -31,7 +31,6 @@ type flagHelp struct{ usage, meaning string }
 var flagDefault = regexp.MustCompile(` \(default [^:]*\)$`)
 
 func flagsOf(help string) (flags []flagHelp) {
-	help = strings.ReplaceAll(help, "[=true|false]", "")
 	for _, m := range regexp.MustCompile(`(?m)^ +((?:-\w, )?--\S+(?: \S+)?)  +(.+)`).FindAllStringSubmatch(help, -1) {
 		if !strings.HasSuffix(m[1], "--help") {
 			flags = append(flags, flagHelp{m[1], m[2]})
