@@ -32,7 +32,7 @@ out=$(cd "$out" && pwd)
 
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
-go_tool github.com/goreleaser/nfpm/v2/cmd/nfpm v2.49.2
+go_tool github.com/goreleaser/nfpm/v2/cmd/nfpm v2.48.0 # the next releases need an untagged dependency, which module proxies can refuse
 [ -z "$image" ] || install_renderers
 
 stage=$(mktemp -d)
