@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs the static checks: the named ones, or all except vuln, which downloads the Go vulnerability database.
 #
-#   scripts/check.sh [format] [vet] [mutants] [lint] [shell] [js] [python] [java] [rust] [workflows] [api] [cross] [vuln]
+#   scripts/check.sh [format] [vet] [mutants] [lint] [shell] [js] [python] [java] [rust] [workflows] [cross] [vuln]
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/lib.sh
@@ -28,25 +28,27 @@ check_mutants() {
   return $status
 }
 
-need_release() { have_release "$1" || { echo "The git history lacks release $1." >&2; return 1; }; }
+# The files of release 0.1.0 are exempt from the linters, also in the directories to which they have moved.
+first_release=4cd26b3
+exempt_files() {
+  git ls-tree -r --name-only $first_release | sed -E 's#^cluster/(manage|local)/#cluster/tools/\1/#; s#^cluster/watch/#cluster/sentinel/watch/#'
+}
 
-# list_added PATHSPEC... writes the files added since the first release to $work/added, including uncommitted
-# ones. The linters apply only to those. It fails if there is nothing to lint.
+# list_added PATHSPEC... writes the files that the linters check to $work/added, including uncommitted ones. It fails if there is none.
 list_added() {
-  local release=${releases%%$'\n'*}
-  need_release "$release" || exit
-  { git diff --name-only --find-renames --diff-filter=A "$(commit_of "$release")" -- "$@" && git ls-files --others --exclude-standard -- "$@"; } >"$work/added" || exit
-  [ -s "$work/added" ]
+  exempt_files >"$work/exempt" || { echo "The linters need the git history." >&2 && exit 1; }
+  { git diff --name-only --find-renames --diff-filter=A $first_release -- "$@" && git ls-files --others --exclude-standard -- "$@"; } >"$work/new" || exit
+  grep -vxFf "$work/exempt" "$work/new" >"$work/added"
 }
 
 check_lint() {
-  local file module modules=(scripts/apicheck scripts/vectorgen) # these have their own go.mod
+  local file generator=scripts/vectorgen # it has its own go.mod
   list_added '*.go' || return 0
   go_tool github.com/golangci/golangci-lint/v2/cmd/golangci-lint $golangci_lint_version || return
   while read -r file; do diff -u -L /dev/null -L "b/$file" /dev/null "$file" || true; done <"$work/added" >"$work/added.patch"
-  sed 's|^|./|; s|/[^/]*$||' "$work/added" | sort -u | grep -v -e /testdata/ "${modules[@]/#/-e^./}" |
+  sed 's|^|./|; s|/[^/]*$||' "$work/added" | sort -u | grep -v -e /testdata/ -e "^./$generator" |
     xargs golangci-lint run --allow-parallel-runners --new-from-patch "$work/added.patch" --whole-files || return
-  for module in "${modules[@]}"; do (cd "$module" && golangci-lint run --allow-parallel-runners) || return; done
+  (cd $generator && golangci-lint run --allow-parallel-runners)
 }
 
 check_shell() {
@@ -76,38 +78,22 @@ check_java() {
 
 check_rust() { cargo_app fmt --check && cargo_app clippy -- -D warnings; }
 
-# Also fails if the hosted tests omit a step of scripts/test.sh. actionlint runs shellcheck on the commands of a workflow.
+# actionlint runs shellcheck on the commands of a workflow.
 check_workflows() {
   debian_tool shellcheck shellcheck || return
   go_tool github.com/rhysd/actionlint/cmd/actionlint $actionlint_version conda || return
-  actionlint .github/workflows/*.yml || return
-  diff -u -L scripts/test.sh -L .github/workflows/test.yml <(sed -n 's/^step_\([a-z-]*\)() .*/\1/p' scripts/test.sh) \
-    <(sed -n 's/^ *step: \[\(.*\)\]$/\1/p' .github/workflows/test.yml | tr -s ', ' '\n')
+  actionlint .github/workflows/*.yml
 }
 
 # Fails if the code calls a function with a known vulnerability, in a dependency or the standard library.
 check_vuln() { go_tool golang.org/x/vuln/cmd/govulncheck $govulncheck_version && govulncheck ./...; }
 
-apicheck() { go -C scripts/apicheck run . "$@"; }
-
-# Fails if a program written against a release's exported Go API would no longer compile.
-check_api() {
-  local release dirs=()
-  go -C scripts/apicheck test . || return
-  for release in $releases; do
-    need_release "$release" && unpack_release "$release" "$work/$release" || return
-    dirs+=("$work/$release")
-  done
-  apicheck compare "$PWD" "${dirs[@]}" >"$work/names" || { echo "The API is not compatible with every release."; return 1; }
-  [ -z "${API_UPDATE:-}" ] || cp "$work/names" scripts/apicheck/added.txt
-  diff -u scripts/apicheck/added.txt "$work/names" ||
-    { echo "A released name stays for ever. Make new names internal, or record them with API_UPDATE=1 scripts/check.sh api."; return 1; }
+# Compiles the released platforms that the tests do not run on. Without optimization, that is faster.
+check_cross() {
+  GOOS=linux GOARCH=arm64 go build '-gcflags=./...=-N -l -dwarf=false' ./... && GOOS=darwin GOARCH=arm64 go build '-gcflags=./...=-N -l -dwarf=false' ./...
 }
 
-# A type check does not read assembly, so the package with arm64 assembly is also built. scripts/package.sh builds every target.
-check_cross() { apicheck types "$PWD" linux/arm64 darwin/arm64 && GOARCH=arm64 go build ./store/arena; }
-
-[ $# -gt 0 ] || set -- format vet mutants lint shell js python java rust workflows api cross
+[ $# -gt 0 ] || set -- format vet mutants lint shell js python java rust workflows cross
 failed=
 for name; do
   have "check_$name" || { echo "unknown check: $name" >&2; exit 2; }

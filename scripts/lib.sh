@@ -1,9 +1,9 @@
 # Shared by the test scripts, which source it from the repository root.
 # shellcheck shell=bash
 
-# The releases that programs and data must stay compatible with, oldest first.
+# The release from which a cluster upgrades node by node.
 # shellcheck disable=SC2034 # for the scripts that source this file
-releases=$(cut -d' ' -f1 scripts/releases.txt)
+previous_commit=$(awk 'END { print $2 }' scripts/releases.txt)
 
 # Everything the scripts download or build goes here. They change nothing else on the machine.
 cache=${XDG_CACHE_HOME:-${HOME:-/tmp}/.cache}
@@ -20,11 +20,11 @@ have() { command -v "$1" >/dev/null 2>&1; }
 # needs_program PROGRAM PURPOSE fails with a message if the program is missing.
 needs_program() { have "$1" || { echo "$1 is needed to install $2" >&2; return 1; }; }
 
-# conda_install DIR PACKAGE=VERSION... The time limit allows for an installation at the idle priority, beside other tests.
+# conda_install DIR PACKAGE=VERSION...
 conda_install() {
   needs_program micromamba "$2" || return 1
   echo "== installing $2 from conda-forge"
-  timeout 1200 micromamba create -y -q -p "$1" --override-channels -c conda-forge "${@:2}" >/dev/null || { rm -rf "$1"; return 1; }
+  timeout 300 micromamba create -y -q -p "$1" --override-channels -c conda-forge "${@:2}" >/dev/null || { rm -rf "$1"; return 1; }
 }
 
 # conda_tool PACKAGE=VERSION puts the programs of a conda-forge package on PATH.

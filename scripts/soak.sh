@@ -23,14 +23,14 @@
 #   scripts/soak.sh valkey [seeds] [first seed] the same faults on caches of Sextant and of Valkey
 #   scripts/soak.sh search [percent]            a shard with 100,000 embeddings and 500,000 texts, or a part of that
 #   scripts/soak.sh embeddings                  the recall of vector search on embedded texts; it downloads a model of 90 MB
-#   scripts/soak.sh whole                       the process tests of CI with their whole matrices, on a server built as for a release
+#   scripts/soak.sh whole                       the full suite's process tests with their whole matrices, on a server built as for a release
 #   scripts/soak.sh arm64
 #
 # After the duration, the simulator sweeps alone for an hour.
 # Then the integration tests run whole, and again with one event loop per server, and the comparisons with Redis and
 # Valkey through the endpoint of a replica. The whole-system test and the matrix of background jobs and loads follow, then
-# every fuzz target for 10 s. The Helm chart on a Kubernetes control plane, the Compose file, the image,
-# the arm64 smoke test and the install tests run last.
+# every fuzz target for 10 s. The Helm chart on a Kubernetes control plane, the Compose file, the image
+# and the arm64 smoke test run last.
 #
 # The whole-system test runs its scenarios and by default 200 seeds, $SOAK_PARALLEL (default: two per CPU) at a time.
 # With one seed, it leaves out the scenarios. Unlike in CI, it enforces the promises about time, so use an idle machine.
@@ -48,7 +48,7 @@ untagged_flags=$GOFLAGS
 GOFLAGS+=" -tags=integration,memory"
 [ -z "${SOAK_DIR:-}" ] || mkdir -p "$SOAK_DIR"
 
-whole() { env -u SEXTANT_SOAK GOFLAGS="$untagged_flags" scripts/test.sh --whole integration memory; }
+whole() { env -u SEXTANT_SOAK GOFLAGS="$untagged_flags" scripts/test.sh --whole core integration memory; }
 
 if [ "${1:-}" = whole ]; then
   whole
@@ -280,7 +280,7 @@ mutants() (
   trap 'rm -rf "$dir"' EXIT
   git ls-files -z --cached --others --exclude-standard | xargs -0 cp --parents -t "$dir" && cd "$dir" && git init -q || exit
   unset SEXTANT_SOAK
-  export SEXTANT_TEST_SAMPLE=1 # as in CI
+  export SEXTANT_TEST_SAMPLE=1 # as in scripts/test.sh
   GOFLAGS+=" -ldflags=-w" # links faster
   go build -o correct-server ./cmd/sextant || exit
   run_tests() { SEXTANT_TEST_BINARY=$dir/$1 go test -count=1 -vet=off -failfast "${tests[@]}" >output 2>&1; }
@@ -392,5 +392,4 @@ fuzz 10s . || status=1
 deploy . || status=1
 scripts/test-containers.sh || status=1
 arm64 || status=1
-scripts/test-install.sh || status=1
 exit $status

@@ -3,24 +3,26 @@
 # It does not install the toolchains that docs/internals/testing.md lists.
 # A test fails its step by skipping, unless scripts/skips.txt lists it.
 #
-#   scripts/test.sh [--whole] [TIER|STEP...]   by default all tiers, in this order. Only a failure of static stops it.
+#   scripts/test.sh [--whole] [full|TIER|STEP...]   by default the tier ci; full is all tiers. Only a failure of static stops it.
 #
 #   TIER         STEP
-#   static       static         formatting, vet, and that the patches in scripts/mutants apply
-#   go           go             the tests without a build tag, with only Go, a shell and coreutils on PATH
-#   integration  long           the tests with the tag integration: peers, browser, bucket, earlier releases and processes
+#   ci           readme         the test command of the README
+#                static         formatting, vet, and that the patches in scripts/mutants apply
+#                go             the other tests without a build tag, with only Go, a shell and coreutils on PATH
+#                linters        the linters; those of Java and Rust only if that code has changed since the last release
+#                core           the tests in scripts/core-tests.txt: stored data, an upgrade, and what is acknowledged and recovered
+#                race           the race detector on the request path, replication and the endpoint
+#   integration  long           the other tests with the tag integration: peers, browser, bucket, applications and processes
 #                failures       those that the harness postponed because they need a quiet machine, one package at a time; implies long
-#                simulator      the simulator's tests with that tag
-#   checks       linters        the linters, the API comparison and a type check for other systems
-#                race           the race detector, on the packages in scripts/race.txt
+#                simulator      the simulator's other tests with that tag
+#   variants     race-rest      the race detector on the other packages in scripts/race.txt
 #                invariants     the checking allocator and the portable vector kernels
 #                portable       the network path of systems other than Linux
-#                one-loop       the smoke tests with one event loop
-#                one-loop-node  crash recovery and forwarding with one event loop
+#                one-loop       the smoke tests, crash recovery and forwarding with one event loop
+#                toolchains     the linters of Java and Rust, and builds for other systems
 #   memory       memory         the tests with the tag memory: memory bounds
+#   packages     packages       builds the .deb, and runs six nodes from it and from `go install`
 #
-# Steps run one at a time. If they are named in this order, linters runs on the CPU time that long leaves idle, and simulator on that
-# of failures.
 # Large matrices run in part. With --whole they run whole, on a server built as for a release, with profile-guided optimization.
 # The number of tests that run at once follows the available CPUs, or GOMAXPROCS if that is set.
 set -euo pipefail
@@ -28,8 +30,7 @@ cd "$(dirname "$0")/.."
 . scripts/lib.sh
 
 work=$(mktemp -d)
-release_builds= # the process ID of the job that builds the releases, while it runs
-trap 'rm -rf "$work"; [ -z "$release_builds" ] || kill "$release_builds" 2>/dev/null || true' EXIT
+trap 'rm -rf "$work"' EXIT
 failed=
 
 export SEXTANT_TEST_SAMPLE=1
@@ -43,19 +44,16 @@ fi
 # The steps invariants and portable share these tags, and so their compiled packages.
 variant=arenacheck,invariants,portable
 
-tiers=(static go integration checks memory)
-declare -A steps_of=(
-  [static]=static
-  [go]=go
-  [integration]="long failures simulator"
-  [checks]="linters race invariants portable one-loop one-loop-node"
-  [memory]=memory
-)
+# The packages of scripts/race.txt that the step race runs. cluster/node has the tests that join them in one process.
+request_path='/(resp/(server|dispatch.*|forwarding)|store/(journal|aof)|cluster/(repl|endpoint.*|shard/commit|node))$'
 
-# Process tests spend much of their time waiting. The steps that run beside them must tolerate long delays.
-declare -A idle_step_of=(
-  [long]=linters
-  [failures]=simulator
+tiers=(ci integration variants memory packages)
+declare -A steps_of=(
+  [ci]="readme static go linters core race"
+  [integration]="long failures simulator"
+  [variants]="race-rest invariants portable one-loop toolchains"
+  [memory]=memory
+  [packages]=packages
 )
 
 # step NAME COMMAND... runs a command, and records its time and a failure.
@@ -140,6 +138,8 @@ tests_in() {
   grep . | xargs -d '\n' grep -HoE '^func (Test|Fuzz)\w*' | sed "/ TestMain\$/d; s|^$PWD|$module|; s|/[^/]*:func | |"
 }
 
+all_tests() { test_files -tags integration | tests_in; }
+
 # tagged_tests TAG prints the tests that a build tag adds.
 tagged_tests() { comm -13 <(test_files) <(test_files -tags "$1") | tests_in; }
 
@@ -158,18 +158,21 @@ crowded() {
   SEXTANT_TEST_POSTPONED=$1 "${@:2}"
 }
 
-# postponed LIST NAME ARGUMENTS... is a step that runs the tests that crowded has put on a list, one package at a time.
+# postponed LIST CANDIDATES NAME ARGUMENTS... is a step that runs the tests that crowded has put on a list, one package at a time. A
+# package can postpone itself as a whole, so only the tests in the file CANDIDATES count.
 postponed() {
   local pattern dir
   [ -s "$1" ] || return 0
-  test_files -tags integration | tests_in >"$work/known"
+  all_tests >"$work/known"
   while read -r pattern dir; do
-    grep -x "$module${dir#"$PWD"} $pattern" "$work/known" || { echo "unknown postponed test: $pattern $dir" >&2 && failed+=" $2"; }
-  done < <(sort -u "$1") >"$work/quiet"
-  listed "${@:2}" -tags integration -p 1 -parallel $((4 * factor)) <"$work/quiet"
+    grep -x "$module${dir#"$PWD"} $pattern" "$work/known" || { echo "unknown postponed test: $pattern $dir" >&2 && failed+=" $3"; }
+  done < <(sort -u "$1") >"$work/postponed"
+  grep -xFf "$2" "$work/postponed" >"$work/quiet" || return 0
+  listed "${@:3}" -tags integration -p 1 -parallel $((4 * factor)) <"$work/quiet"
 }
 
-# find_instrumented lists the packages of the steps race and invariants in $work/concurrent and $work/sequential.
+# find_instrumented lists the packages that run under the race detector, and those of the step invariants,
+# in $work/concurrent and $work/sequential.
 find_instrumented() {
   sed "/^#/d; s|^|$module/|" scripts/race.txt >"$work/concurrent"
   go list ./store/... ./resp/command/... ./cluster/search/... | grep -vxFf "$work/concurrent" >"$work/sequential"
@@ -188,38 +191,35 @@ parallelism_factor() {
   go run "$work/cpus.go"
 }
 
-# prepare_checks provides the programs of the tier checks.
-prepare_checks() {
+# prepare_basics provides the programs that most process tests need.
+prepare_basics() {
   install_peers
   debian_tool openssl openssl
   debian_tool iproute2 ip
   build_server
 }
 
-# prepare_integration provides the programs of the tier integration, and lists its tests in $work/integration.
-prepare_integration() {
-  [ ! -e "$work/integration" ] || return 0
-  # The releases compile while the installations wait for the network. A background job would ignore Ctrl-C.
-  (trap - INT && exec scripts/release-binary.sh >/dev/null) &
-  release_builds=$!
-  prepare_checks
-  install_renderers
-  install_object_store
-  install_node_apps
-  install_redis_py
-  install_java
+# prepare_processes also provides the previous release, and the programs that inject faults.
+prepare_processes() {
+  prepare_basics
   debian_tool nftables nft
-  debian_tool prometheus prometheus
   debian_tool strace strace
-  debian_tool systemd systemd-analyze
-  [ -n "${SEXTANT_CHROMIUM:-}" ] || debian_tool chromium chromium
-  wait "$release_builds"
-  release_builds=
-  find_instrumented
-  # Other steps run the tagged tests of these packages.
-  echo "$simulator" | cat - "$work/concurrent" "$work/sequential" | sed 's/$/ /' >"$work/elsewhere"
-  tagged_tests integration | grep -vFf "$work/elsewhere" >"$work/integration"
+  scripts/release-binary.sh >/dev/null
 }
+
+# split_tagged lists the tests with the tag integration in $work/core and $work/rest. It fails if a line of the list matches no test.
+split_tagged() {
+  local package names
+  tagged_tests integration | sort -u >"$work/tagged"
+  while read -r package names; do
+    grep -xE "$module/$package Test($names)" "$work/tagged" || { echo "scripts/core-tests.txt: no test $package $names" >&2 && return 1; }
+  done < <(grep '^[^#]' scripts/core-tests.txt) >"$work/core"
+  grep -vxFf "$work/core" "$work/tagged" >"$work/rest"
+}
+
+readme_command() { sed -n '/^## Test it/,/^## /p' README.md | grep '^scripts/go.sh test '; }
+
+step_readme() { step readme sh -c "$(readme_command)"; }
 
 step_static() { step static scripts/check.sh format vet mutants; }
 
@@ -229,45 +229,85 @@ step_go() {
   local program packages only_go=(env -u SEXTANT_PEERS -u SEXTANT_TEST_BINARY PATH="$work/path" go test -json -vet=off)
   mkdir -p "$work/path"
   for program in go sh cat cp echo env mkdir rm sleep touch true; do ln -sf "$(type -P $program)" "$work/path"; done
-  mapfile -t packages < <(go list ./... | grep -vx "$module/cluster/node")
+  readme_command | grep -o ' \./[^ ]*' | xargs go list ./cluster/node >"$work/elsewhere"
+  mapfile -t packages < <(go list ./... | grep -vxFf "$work/elsewhere")
   step go report "${only_go[@]}" "${packages[@]}"
   step go-node report "${only_go[@]}" -run 'Allocat|InfoMeasuresBackgroundWork' ./cluster/node
 }
 
+step_linters() {
+  local checks=(lint shell js python workflows)
+  git diff --quiet "$previous_commit" -- '*.java' '*/pom.xml' || checks+=(java)
+  git diff --quiet "$previous_commit" -- '*.rs' '*/Cargo.*' || checks+=(rust)
+  step linters scripts/check.sh "${checks[@]}"
+}
+
+step_core() {
+  prepare_processes
+  split_tagged
+  crowded "$work/after-core" listed core -tags integration -p $((2 * factor)) -parallel 4 <"$work/core"
+  postponed "$work/after-core" "$work/core" core-failures
+}
+
+# raced NAME PACKAGE... is a step that runs packages under the race detector.
+raced() {
+  # One goroutine owns the cluster machine, and instrumenting its slot tables slows every cluster test.
+  local flags=(-race -gcflags=./cluster/core=-race=false)
+  prepare_basics
+  # Uninstrumented code would call Go's specialized allocators, which the race detector does not see. It then reports reused memory.
+  local -x CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 GOEXPERIMENT=nosizespecializedmalloc
+  crowded "$work/after-$1" tests "$1" "${flags[@]}" -tags integration -p $((3 * factor)) -parallel 3 "${@:2}"
+  all_tests >"$work/all"
+  postponed "$work/after-$1" "$work/all" "$1-failures" "${flags[@]}"
+}
+
+step_race() {
+  local packages
+  find_instrumented
+  mapfile -t packages < <(grep -E "$request_path" "$work/concurrent")
+  raced race "${packages[@]}"
+}
+
 step_long() {
-  prepare_integration
-  crowded "$work/after-long" listed long -tags integration -p $((2 * factor)) -parallel 4 <"$work/integration"
+  prepare_processes
+  install_renderers
+  install_object_store
+  install_node_apps
+  install_redis_py
+  install_java
+  debian_tool prometheus prometheus
+  debian_tool systemd systemd-analyze
+  [ -n "${SEXTANT_CHROMIUM:-}" ] || debian_tool chromium chromium
+  find_instrumented
+  split_tagged
+  # Other steps run the tagged tests of these packages.
+  echo "$simulator" | cat - "$work/concurrent" "$work/sequential" | sed 's/$/ /' >"$work/elsewhere"
+  grep -vFf "$work/elsewhere" "$work/rest" >"$work/long"
+  crowded "$work/after-long" listed long -tags integration -p $((2 * factor)) -parallel 4 <"$work/long"
 }
 
 step_failures() {
   [ -e "$work/after-long" ] || name=long step_long
-  postponed "$work/after-long" failures
+  postponed "$work/after-long" "$work/long" failures
 }
 
-# The time limit includes the wait for the CPU while the step failures runs.
 step_simulator() {
-  tagged_tests integration | grep "^$simulator " >"$work/simulations"
-  listed simulator -tags integration -timeout 1h <"$work/simulations"
+  split_tagged
+  grep "^$simulator " "$work/rest" >"$work/simulations"
+  listed simulator -tags integration <"$work/simulations"
 }
 
-step_linters() { step linters scripts/check.sh lint shell js python java rust workflows api cross; }
-
-step_race() {
-  # One goroutine owns the cluster machine, and instrumenting its slot tables slows every cluster test.
-  local packages flags=(-race -gcflags=./cluster/core=-race=false)
-  prepare_checks
+step_race-rest() {
+  local packages
   find_instrumented
-  mapfile -t packages <"$work/concurrent"
-  # Uninstrumented code would call Go's specialized allocators, which the race detector does not see. It then reports reused memory.
-  local -x CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 GOEXPERIMENT=nosizespecializedmalloc
-  crowded "$work/after-race" tests race "${flags[@]}" -tags integration -p $((3 * factor)) -parallel 3 "${packages[@]}"
-  postponed "$work/after-race" race-failures "${flags[@]}"
+  mapfile -t packages < <(grep -vE "$request_path" "$work/concurrent")
+  raced race-rest "${packages[@]}"
 }
 
 # The race detector also turns on these checks, so this step covers only the remaining packages.
 step_invariants() {
   local packages
-  prepare_checks
+  prepare_basics
   find_instrumented
   mapfile -t packages <"$work/sequential"
   tests invariants -tags $variant,integration -skip Allocat -p $((3 * factor)) "${packages[@]}"
@@ -281,14 +321,12 @@ step_portable() {
 }
 
 step_one-loop() {
-  prepare_checks
+  prepare_basics
   SEXTANT_EVENT_LOOPS=1 tests one-loop ./integration/smoke
-}
-
-step_one-loop-node() {
-  prepare_checks
   SEXTANT_EVENT_LOOPS=1 tests one-loop-node -count=1 -tags integration -run '^Test(KillNine|EndpointForwardsCommands)' ./cluster/node ./integration/cluster
 }
+
+step_toolchains() { step toolchains scripts/check.sh java rust cross; }
 
 step_memory() {
   build_server
@@ -296,36 +334,15 @@ step_memory() {
   listed memory -tags memory -p 1 -parallel $((4 * factor)) <"$work/memory"
 }
 
-# idle_step NAME runs a step at the idle priority, with its own records in $work/NAME. Call it in a subshell.
-idle_step() {
-  trap - INT # a background job would ignore Ctrl-C
-  chrt --idle --pid 0 $BASHPID
-  local work=$work/$1 failed=
-  "step_$1"
-  [ -z "$failed" ]
-}
-
-# side_by_side STEP IDLE runs an integration step and, beside it, an idle step, whose output follows when both have ended.
-side_by_side() {
-  local pid record
-  prepare_integration # first, because both steps may install the same program
-  mkdir -p "$work/$2"
-  idle_step "$2" >"$work/$2/output" 2>&1 &
-  pid=$!
-  "step_$1"
-  wait $pid || failed+=" $2"
-  cat "$work/$2/output"
-  for record in times test-times reasons; do
-    [ ! -e "$work/$2/$record" ] || cat "$work/$2/$record" >>"$work/$record"
-  done
-}
+step_packages() { step packages scripts/test-install.sh; }
 
 declare -A tier_of
 for tier in "${tiers[@]}"; do
   for name in ${steps_of[$tier]}; do tier_of[$name]=$tier; done
 done
 
-[ $# -gt 0 ] || set -- "${tiers[@]}"
+[ $# -gt 0 ] || set -- ci
+[ "$*" != full ] || set -- "${tiers[@]}"
 steps=
 for argument; do
   [[ -n $argument && -n ${steps_of[$argument]:-}${tier_of[$argument]:-} ]] ||
@@ -338,13 +355,7 @@ factor=$(parallelism_factor)
 go_tool gotest.tools/gotestsum v1.13.0
 while [[ -n $steps && $failed != *static* ]]; do
   read -r name steps <<<"$steps"
-  idle=${idle_step_of[$name]:-}
-  if [[ -n $idle && " $steps " == *" $idle "* ]]; then
-    side_by_side "$name" "$idle"
-    steps=$(tr ' ' '\n' <<<"$steps" | sed "/^$idle\$/d" | xargs)
-  else
-    "step_$name"
-  fi
+  "step_$name"
 done
 if [ -s "$work/test-times" ]; then
   echo "== slowest tests"

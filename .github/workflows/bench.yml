@@ -29,10 +29,10 @@ jobs:
       run:
         shell: bash # sets pipefail
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: '1.27'
           check-latest: true
@@ -52,7 +52,7 @@ jobs:
           SUITES: ${{ inputs.suites }}
           QUICK: ${{ inputs.quick && 'yes' || '' }}
         run: scripts/bench.sh ${QUICK:+--quick} | tee -a benchmarks.md "$GITHUB_STEP_SUMMARY"
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: benchmarks

@@ -15,6 +15,8 @@ permissions:
 jobs:
   test:
     uses: ./.github/workflows/test.yml
+    with:
+      full: true
 
   publish:
     needs: test
@@ -34,11 +36,11 @@ jobs:
         run: |
           : "${IMAGE:?set this variable}" "${REGISTRY_USER:?set this secret}" "${REGISTRY_PASSWORD:?set this secret}"
           docker login --username "$REGISTRY_USER" --password-stdin "${IMAGE%%/*}" <<<"$REGISTRY_PASSWORD"
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the install test runs go install on the history
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: '1.27'
           check-latest: true

@@ -5,36 +5,36 @@ on:
     branches: [main]
   pull_request:
   workflow_call:
+    inputs:
+      full:
+        description: Run the full suite instead of CI
+        type: boolean
+        default: false
 
 permissions:
   contents: read
 
 concurrency:
-  group: test-${{ github.ref }}
+  group: test-${{ github.workflow }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  step:
-    name: ${{ matrix.step }}
-    strategy:
-      fail-fast: false
-      matrix:
-        step: [static, go, long failures simulator, linters, race, invariants, portable, one-loop, one-loop-node, memory]
+  tests:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: ${{ inputs.full && 180 || 60 }}
     # The tests use Debian 12's packages, including its Redis 7.0. They need privileges for namespaces, nftables and strace.
     # Chromium needs more shared memory than the default.
     container:
       image: buildpack-deps:bookworm
       options: --privileged --init --shm-size 2g
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
-          fetch-depth: 0 # the tests build earlier releases
+          fetch-depth: 0 # the tests build the previous release
           persist-credentials: false
       - name: Let the container's user read the history
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: '1.27'
           check-latest: true
@@ -57,7 +57,7 @@ jobs:
           micromamba create -y -q -p /opt/gcc --override-channels -c conda-forge gcc=16
           curl -fsS https://repo.maven.apache.org/maven2/org/apache/maven/apache-maven/3.10.3/apache-maven-3.10.3-bin.tar.gz | tar -xz -C /opt
           printf '%s\n' /opt/gcc/bin /opt/apache-maven-3.10.3/bin >>"$GITHUB_PATH"
-      - run: scripts/test.sh ${{ matrix.step }}
+      - run: ${{ inputs.full && 'scripts/test.sh full' || '.ci/run' }}
 
   readme:
     name: go test on ${{ matrix.os }} with Go ${{ matrix.go }}
@@ -71,10 +71,10 @@ jobs:
     runs-on: ${{ matrix.os }}
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: ${{ matrix.go }}
           check-latest: true
@@ -87,10 +87,10 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 75
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: '1.27'
           check-latest: true
@@ -103,10 +103,10 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: '1.27'
           check-latest: true

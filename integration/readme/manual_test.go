@@ -145,3 +145,9 @@ func TestOnlyUpgradeAndFormatsNameReleases(t *testing.T) {
 		}
 	}
 }
+
+func TestCIRunsTheTestCommandOfTheREADME(t *testing.T) {
+	commands := captures(`(?m)^(scripts/go\.sh test .*)$`, read(t, "README.md"))
+	require.Len(t, commands, 1)
+	assert.Contains(t, read(t, ".ci/run"), "\n"+commands[0]+"\n")
+}
