@@ -7,7 +7,7 @@ import (
 
 const (
 	// nextRelease is the release that this source becomes when it is tagged.
-	nextRelease = "0.11.0"
+	nextRelease = "0.12.0"
 	modulePath  = "github.com/sextantdb/sextant"
 )
 

@@ -1,10 +1,14 @@
 package config
 
 import (
+	"fmt"
 	"runtime/debug"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/sextantdb/sextant/bus"
 )
 
 func TestOnlyABuildOfTheReleaseTagOmitsDev(t *testing.T) {
@@ -36,4 +40,8 @@ func TestOnlyABuildOfTheReleaseTagOmitsDev(t *testing.T) {
 	} {
 		assert.Equal(t, c.want, versionOf(c.linkerTag, c.build), c.name)
 	}
+}
+
+func TestTheBusAnnouncesThisRelease(t *testing.T) {
+	assert.True(t, strings.HasPrefix(nextRelease, fmt.Sprintf("%d.%d.", bus.Release/1000, bus.Release%1000)), "raise bus.Release")
 }
