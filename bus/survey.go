@@ -3,8 +3,8 @@ package bus
 // Survey asks a voter or a node of a shard for a Report. It makes the receiver promise nothing.
 type Survey struct {
 	Shard ShardID
-	// Life is the sender's Header.Boot, and Seq counts the surveys of that process.
-	Life, Seq uint64
+	// BootID is the sender's Header.Boot, and Seq counts the surveys of that process.
+	BootID, Seq uint64
 }
 
 // Report answers a Survey. The Ping that carries it has the rows of the shard's other nodes. If the sender belongs to the

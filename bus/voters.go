@@ -32,7 +32,7 @@ type Lease struct {
 	Left    int64  // remaining time of Holder's lease
 	Unknown int64  // remaining time of leases whose holder the voter does not know
 	Holder  NodeID
-	Life    uint64 // Header.Boot of the holder
+	BootID  uint64 // Header.Boot of the holder
 	Stat    Stat   // the holder's replication position at its last renewal
 	Site    uint64 // Header.Site of the holder
 	Floor   int64  // LeaseReq.Floor of the last renewal

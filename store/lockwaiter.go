@@ -35,8 +35,8 @@ func (s *Store) NewLockWaiter(wake func()) *LockWaiter {
 }
 
 // Retry continues a TryBegin, TryBeginAll or TryBeginStripe of t that has just failed. It spins for some microseconds, and then blocks
-// for about patience. It reports whether t has begun. id identifies the attempt across rounds, and is not 0.
-func (w *LockWaiter) Retry(t *Txn, id uint64, patience time.Duration) bool {
+// for about timeout. It reports whether t has begun. id identifies the attempt across rounds, and is not 0.
+func (w *LockWaiter) Retry(t *Txn, id uint64, timeout time.Duration) bool {
 	if w.woken.Swap(false) {
 		w.busy = lockqueue.Set{}
 	}
@@ -45,8 +45,8 @@ func (w *LockWaiter) Retry(t *Txn, id uint64, patience time.Duration) bool {
 	blocker := t.tryLock(0, priority)
 	if blocker != noStripe && w.next.ID == 0 && !w.busy.Has(blocker) { // a round wastes one wait at most
 		blocker = t.tryLock(lockSpins, priority)
-		if blocker != noStripe && patience > 0 && !priority {
-			deadline := time.Now().Add(patience)
+		if blocker != noStripe && timeout > 0 && !priority {
+			deadline := time.Now().Add(timeout)
 			if t.awaitLock(blocker, func() bool { return time.Now().After(deadline) }) {
 				blocker = noStripe
 			}

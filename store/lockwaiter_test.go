@@ -86,15 +86,15 @@ func TestAttemptsThatAreLeftOutMissNoWake(t *testing.T) {
 	require.False(t, w.Futile(6, 1<<2))
 }
 
-func TestAnAttemptBlocksOnlyOnceForItsPatience(t *testing.T) {
+func TestAnAttemptBlocksOnlyOnceForItsTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, err := New(Options{Databases: 1})
 		require.NoError(t, err)
 		defer s.Close()
 		var holder, x Txn
-		const patience = 5 * time.Millisecond
+		const timeout = 5 * time.Millisecond
 		w := s.NewLockWaiter(func() {})
-		attempt := func(id uint64) bool { return x.TryBegin(s, 0, 1) || w.Retry(&x, id, patience) }
+		attempt := func(id uint64) bool { return x.TryBegin(s, 0, 1) || w.Retry(&x, id, timeout) }
 		holdFor := func(d time.Duration) {
 			go func() {
 				holder.Begin(s, 0, 1)
@@ -104,7 +104,7 @@ func TestAnAttemptBlocksOnlyOnceForItsPatience(t *testing.T) {
 			synctest.Wait()
 		}
 
-		holdFor(patience / 2)
+		holdFor(timeout / 2)
 		require.True(t, attempt(1))
 		x.End()
 		w.EndRound()
@@ -115,7 +115,7 @@ func TestAnAttemptBlocksOnlyOnceForItsPatience(t *testing.T) {
 			require.False(t, attempt(2) || attempt(3))
 			w.EndRound()
 		}
-		require.Less(t, time.Since(began), 2*patience)
+		require.Less(t, time.Since(began), 2*timeout)
 		time.Sleep(time.Second)
 	})
 }

@@ -49,7 +49,7 @@ type rankedCopy struct {
 	binding  bool // it is what an async primary saved at a clean stop, so the winner must reach it
 	recent   bool // see bus.Stat.Recent
 
-	mayReturn bool // the node is silent, but for less time than surveyor.patience
+	mayReturn bool // the node is silent, but for less time than surveyor.waitLimit
 	hadTurn   bool // the node could have won for the time of surveyor.turn, and has not
 
 	// These fields explain a wait to the operator; see wait.go. givesUp also reads exit.

@@ -55,11 +55,11 @@ func (d *failureDetector) tick(startedAt Mono) {
 		d.addReport(p, d.self)
 	}
 	if len(suspects) > 0 {
-		d.tellElectors(d.owners.electors(), suspects)
+		d.notifyElectors(d.owners.electors(), suspects)
 	}
 }
 
-func (d *failureDetector) tellElectors(electors, suspects []bus.NodeID) {
+func (d *failureDetector) notifyElectors(electors, suspects []bus.NodeID) {
 	for _, e := range electors {
 		if e != d.self {
 			d.out.send(e, &bus.Suspect{Nodes: suspects})
@@ -112,7 +112,7 @@ func (d *failureDetector) onSuspicions(from *peer, ids []bus.NodeID) {
 		if amElector && !p.pinging && d.members.silent(p) > d.t() && !p.suspect {
 			p.suspect, p.suspectAt = true, d.now
 			d.addReport(p, d.self)
-			d.tellElectors(electors, []bus.NodeID{id})
+			d.notifyElectors(electors, []bus.NodeID{id})
 		}
 	}
 }

@@ -114,8 +114,8 @@ func (l *leader) syncsFromWorkingPrimary(base *bus.Rec) bool {
 	if p == nil || p == l.me || p.failed {
 		return false
 	}
-	tooEarlyToTell := l.now-l.listeningSince < l.t()/2
-	works := (tooEarlyToTell || l.members.responsive(p.row.ID)) && p.stat.Flags&impaired == 0
+	justStarted := l.now-l.listeningSince < l.t()/2
+	works := (justStarted || l.members.responsive(p.row.ID)) && p.stat.Flags&impaired == 0
 	return !l.cfg.Strict && works && l.data.awaitsSync()
 }
 

@@ -59,8 +59,8 @@ func (id *identity) nextRound(after uint64) uint64 {
 	return (max(after, id.boot<<32)>>16+1)<<16 | id.life&0xffff
 }
 
-// newLife draws the name of this process.
-func (e *env) newLife() { e.life = e.boot<<32 | e.rng.next()>>32 }
+// drawBootID draws the name of this process.
+func (e *env) drawBootID() { e.life = e.boot<<32 | e.rng.next()>>32 }
 
 // newIncarnation moves to an incarnation above both the current one and known.
 func (e *env) newIncarnation(known uint64) { e.inc = e.rules.incarnationAfter(max(e.inc, known)) }

@@ -125,8 +125,8 @@ func (m *Machine) heard(p *peer, msg *bus.Msg, addr string) {
 		p.askedAt = m.now
 		m.send(p.row.ID, &bus.VoterSet{Ask: true})
 	}
-	if msg.SlotVer > m.slots.ver && m.now-p.toldAt >= m.tickEvery() && msg.Kind() != bus.KindSlotMap {
-		p.toldAt = m.now
+	if msg.SlotVer > m.slots.ver && m.now-p.notifiedAt >= m.tickEvery() && msg.Kind() != bus.KindSlotMap {
+		p.notifiedAt = m.now
 		m.send(p.row.ID, &bus.SlotMap{Ask: true})
 	}
 }

@@ -60,7 +60,7 @@ func (v *voter) onLeaseReq(p *peer, b *bus.LeaseReq, inc uint64) {
 		return
 	case v.suspendsLease(r, p), v.frozen && b.Epoch > r.Promised:
 		return
-	case v.leasedToOtherProcess(p, r), v.slotMapInDoubt(), r.holderLife != p.boot && v.mayHaveLostSlots(r.Shard):
+	case v.leasedToOtherProcess(p, r), v.slotMapInDoubt(), r.holderBootID != p.boot && v.mayHaveLostSlots(r.Shard):
 		return // a later request may succeed
 	}
 	if b.Epoch > r.Promised {
@@ -112,16 +112,16 @@ func (v *voter) grant(r *shardRegister, p *peer, req leaseRequest) Mono {
 		}
 	}
 	r.leaseEpoch, r.quarantineUntil, r.renewedAt = req.epoch, 0, v.now
-	r.leaseUntil, r.holder, r.holderLife, r.holderSite = until, p.row.ID, p.boot, p.site
+	r.leaseUntil, r.holder, r.holderBootID, r.holderSite = until, p.row.ID, p.boot, p.site
 	return granted
 }
 
 // leaseLeft returns for how long the last lease can still be in use. An announced exit or a restart of the holder ends it early.
 func (v *voter) leaseLeft(r *shardRegister) Mono {
 	until := r.leaseUntil
-	if p := v.members.find(r.holder); p != nil && p.exit() != nil && p.row.Life == r.holderLife {
+	if p := v.members.find(r.holder); p != nil && p.exit() != nil && p.row.Life == r.holderBootID {
 		return 0
-	} else if p != nil && p.boot > r.holderLife {
+	} else if p != nil && p.boot > r.holderBootID {
 		// A new process at the same site proves that the holder has ended. The voter still waits until the new process
 		// has reported its copy, so that the election considers that copy.
 		if r.holderSite != 0 && r.holderSite == p.site && v.rules.trustsSite() && p.statAt >= p.bornAt {
@@ -144,7 +144,7 @@ func (v *voter) predecessorEndsAt(p *peer) Mono {
 
 // leasedToOtherProcess reports whether another process with p's ID holds a running lease.
 func (v *voter) leasedToOtherProcess(p *peer, r *shardRegister) bool {
-	return r.holder == p.row.ID && r.holderLife != p.boot && v.leaseLeft(r) > 0
+	return r.holder == p.row.ID && r.holderBootID != p.boot && v.leaseLeft(r) > 0
 }
 
 // quarantineLeft returns how long a lease that this voter does not remember can still be in use. If the accepted record

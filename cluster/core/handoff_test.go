@@ -31,7 +31,7 @@ func TestSuccessorWaitsForSlotMap(t *testing.T) {
 	from, to, successor := n.nodes[0], n.nodes[1], n.nodes[3]
 	n.check = func(*tnode) { // the successor's requests for the map are delayed
 		for _, p := range successor.m.members.nodes {
-			p.toldAt = successor.m.now + Second
+			p.notifiedAt = successor.m.now + Second
 		}
 	}
 	n.isolate(3, true)

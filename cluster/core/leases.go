@@ -23,7 +23,7 @@ func (s *voterState) quarantine(until Mono) {
 
 func (r *shardRegister) exportLease(now Mono) bus.Lease {
 	return bus.Lease{Shard: r.Shard, Epoch: r.leaseEpoch, Left: int64(max(0, r.leaseUntil-now)),
-		Unknown: int64(max(0, r.quarantineUntil-now)), Holder: r.holder, Life: r.holderLife, Stat: r.leaseStat,
+		Unknown: int64(max(0, r.quarantineUntil-now)), Holder: r.holder, BootID: r.holderBootID, Stat: r.leaseStat,
 		Site: r.holderSite, Floor: r.floor, Age: int64(now - r.renewedAt)}
 }
 
@@ -42,8 +42,8 @@ func (r *shardRegister) importLease(l *bus.Lease, now Mono) {
 	same := l.Holder == r.holder
 	switch {
 	case l.Holder.IsZero():
-	case same && l.Life < r.holderLife:
-	case same && l.Life == r.holderLife:
+	case same && l.BootID < r.holderBootID:
+	case same && l.BootID == r.holderBootID:
 		if l.Stat.Offset >= r.leaseStat.Offset {
 			r.leaseStat, r.floor = l.Stat, max(r.floor, l.Floor)
 		}
@@ -51,7 +51,7 @@ func (r *shardRegister) importLease(l *bus.Lease, now Mono) {
 		if !same { // a restart of the new holder must not end the other holder's lease
 			r.quarantineUntil = max(r.quarantineUntil, r.leaseUntil)
 		}
-		r.holder, r.holderLife, r.holderSite, r.leaseStat, r.floor = l.Holder, l.Life, l.Site, l.Stat, l.Floor
+		r.holder, r.holderBootID, r.holderSite, r.leaseStat, r.floor = l.Holder, l.BootID, l.Site, l.Stat, l.Floor
 		r.requestedAt, r.bumpFrom = 0, 0
 	default:
 		r.quarantineUntil = max(r.quarantineUntil, until)

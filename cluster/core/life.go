@@ -75,7 +75,7 @@ const olderReason = "another process runs under this node's id"
 const maxLife = 1 << 63
 
 // newest is the newest life of p that is known: no older one is listened to.
-func (p *peer) newest() uint64 { return max(p.boot, p.row.Life, p.told) }
+func (p *peer) newest() uint64 { return max(p.boot, p.row.Life, p.askedBootID) }
 
 // heardOlder: a life of p that is over, or should be, has spoken. Only one that asks is promised anything: another one may be gone,
 // and the promise would keep the newest one out for nothing.
@@ -86,10 +86,10 @@ func (m *Machine) heardOlder(p *peer, msg *bus.Msg) {
 		m.event(EvTwin, p.row.ID, 0, "ignoring an older process that also uses node ID %s. Check whether its data directory was copied", p.row.ID.Short())
 	}
 	m.dropped(p.row.ID, "sent before the sender's last restart")
-	if m.now-p.toldOlder < m.tickEvery() || !m.rules.sharesLives() {
+	if m.now-p.olderSentAt < m.tickEvery() || !m.rules.sharesBootIDs() {
 		return
 	}
-	p.toldOlder = m.now
+	p.olderSentAt = m.now
 	b := &bus.Older{Life: p.newest(), Inc: max(p.row.Inc, p.statInc), Gone: ask != nil && ask.Ask && m.members.silent(p) > m.t()}
 	if b.Gone {
 		p.deafTo, p.deafEnd = b.Life, m.now+m.t()
@@ -115,7 +115,7 @@ func (m *Machine) tellLife(p *peer) {
 func (m *Machine) supersede(life, inc uint64) {
 	s := &m.newer
 	s.inc = max(s.inc, inc)
-	if life <= max(s.life, m.life) || life >= maxLife || !m.rules.sharesLives() {
+	if life <= max(s.life, m.life) || life >= maxLife || !m.rules.sharesBootIDs() {
 		return
 	}
 	if s.life != 0 {
@@ -232,7 +232,7 @@ func (m *Machine) succeed() {
 	was := m.newer.life
 	m.boot = max(m.boot, was>>32) + 1
 	m.probation.active, m.probation.site = false, m.cfg.Site
-	m.newLife()
+	m.drawBootID()
 	m.me.boot = m.life
 	m.disown(m.newer.inc)
 	m.newer = superseded{}
@@ -258,7 +258,7 @@ func (m *Machine) disown(inc uint64) {
 // tellTwin: p is the newest, and there is more to its name than it remembers: an older process went on after its start, or one has had
 // a greater incarnation. It is told again until it has taken a greater one itself.
 func (m *Machine) tellTwin(p *peer, inc uint64) {
-	if !p.twin || inc > p.twinUpTo || p.twinAt != 0 && m.now-p.twinAt < m.retryEvery() || !m.rules.sharesLives() {
+	if !p.twin || inc > p.twinUpTo || p.twinAt != 0 && m.now-p.twinAt < m.retryEvery() || !m.rules.sharesBootIDs() {
 		return
 	}
 	p.twinAt = m.now

@@ -231,7 +231,7 @@ func (m *Machine) fresh() {
 	m.self = m.rng.id()
 	m.cluster = bus.ClusterID(m.rng.next() | 1)
 	m.boot, m.inc = 1, 1
-	m.newLife()
+	m.drawBootID()
 	m.me = &peer{row: bus.Row{ID: m.self, Inc: 1, Shard: m.rng.id()}, addedAt: m.now}
 	m.members.keepOnlySelf()
 	m.announce(m.me)
@@ -437,7 +437,7 @@ func (m *Machine) onMsg(from bus.NodeID, addr string, msg *bus.Msg) {
 			return
 		}
 		if b, ok := msg.Body.(*bus.Older); ok && b.Ask {
-			p.told = max(p.told, min(b.Life, maxLife))
+			p.askedBootID = max(p.askedBootID, min(b.Life, maxLife))
 			if b.Probe {
 				m.answerProbe(p, msg, b)
 				return
@@ -449,7 +449,7 @@ func (m *Machine) onMsg(from bus.NodeID, addr string, msg *bus.Msg) {
 			}
 			return
 		}
-		if msg.Boot < m.rules.currentLife(&m.members, p) {
+		if msg.Boot < m.rules.currentBootID(&m.members, p) {
 			m.heardOlder(p, msg)
 			return
 		}

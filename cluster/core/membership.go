@@ -63,19 +63,19 @@ type peer struct {
 	ver             uint64 // its version of the voter configuration
 	slotVer         uint64 // the version of the slot map that it has published
 
-	// The processes that have run under the peer's node ID. Each has a life (boot ID), and the highest is current; see
+	// The processes that have run under the peer's node ID. Each has a boot ID, and the highest is current; see
 	// life.go.
-	boot      uint64 // the newest life heard
-	site      uint64 // Header.Site of that life
-	saves     uint64 // the highest Header.Saves of that life
-	bornAt    Mono   // when that life was first heard
-	twin      bool   // an older process was heard since, or the newest started from an outdated state file
-	twinUpTo  uint64 // the highest incarnation known at that time
-	twinAt    Mono   // when the peer was last notified of that; 0 if never
-	told      uint64 // the newest life that an older process has asked about
-	deafTo    uint64 // lives up to this one are ignored until deafEnd, as promised in Older.Gone
-	deafEnd   Mono
-	toldOlder Mono // when Older was last sent
+	boot        uint64 // the newest boot ID heard
+	site        uint64 // Header.Site of that process
+	saves       uint64 // the highest Header.Saves of that process
+	bornAt      Mono   // when that process was first heard
+	twin        bool   // an older process was heard since, or the newest started from an outdated state file
+	twinUpTo    uint64 // the highest incarnation known at that time
+	twinAt      Mono   // when the peer was last notified of that; 0 if never
+	askedBootID uint64 // the newest boot ID that an older process has asked about
+	deafTo      uint64 // boot IDs up to this one are ignored until deafEnd, as promised in Older.Gone
+	deafEnd     Mono
+	olderSentAt Mono // when Older was last sent
 
 	// Failure detection.
 	suspect   bool // this node has not heard it for T
@@ -85,9 +85,9 @@ type peer struct {
 	reports   []report // the electors that suspect it, sorted by ID
 
 	// Anti-entropy.
-	askedAt  Mono // last request for its table or voter configuration
-	toldAt   Mono // last request for its slot map, or notice of the cluster ID
-	mismatch int  // consecutive messages with a different table hash
+	askedAt    Mono // last request for its table or voter configuration
+	notifiedAt Mono // last request for its slot map, or notice of the cluster ID
+	mismatch   int  // consecutive messages with a different table hash
 
 	good int // scratch space of tickOrphans: its reachable replicas
 }

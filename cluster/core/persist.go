@@ -286,7 +286,7 @@ func (m *Machine) restore(b Boot) {
 	} else {
 		m.data.resumed = m.formed() && m.rules.verifiesResumedCopy()
 	}
-	m.newLife()
+	m.drawBootID()
 	m.voter.restart()
 	if m.me.row.Shard.IsZero() {
 		m.me.row.Shard = m.rng.id()

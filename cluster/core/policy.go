@@ -196,8 +196,8 @@ func (c *changer) considerChange() {
 	// takes over from a coordinator that has stalled. It also does so if it has heard of the next version but finds no
 	// node that has installed it.
 	if v.frozen && (v.ver == c.chosen.voterVer || v.ver+1 == c.chosen.voterVer && has(c.chosen.voters, c.self)) {
-		patience := backoff(clamp(c.t()/4, 50*Millisecond, Second), max(v.ballots-1, 0))
-		if c.now-v.frozenAt > patience+c.coordinatorRank(v.config)*patience/2 && v.config.quorumOf(c.members.responsive) {
+		timeout := backoff(clamp(c.t()/4, 50*Millisecond, Second), max(v.ballots-1, 0))
+		if c.now-v.frozenAt > timeout+c.coordinatorRank(v.config)*timeout/2 && v.config.quorumOf(c.members.responsive) {
 			next := c.plan.plannedVoters() // otherwise another change would follow, and might stall too
 			if !next.quorumOf(c.members.mayAnswer) {
 				next = v.config

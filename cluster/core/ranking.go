@@ -52,7 +52,7 @@ func (s *surveyor) rank(rec *bus.Rec, since uint64) *shardCopies {
 // complete its sync before the primary has saved its row, and then holds the only other copy if the primary is alone in the
 // in-sync set. Such a node has a short time to report its shard.
 func (s *surveyor) possibleNewcomer(rec *bus.Rec) *rankedCopy {
-	if len(rec.ISR) > 1 || s.now-s.quorumSince >= s.shortestPatience() {
+	if len(rec.ISR) > 1 || s.now-s.quorumSince >= s.shortestWait() {
 		return nil
 	}
 	for _, p := range s.members.nodes {
@@ -102,7 +102,7 @@ func (s *surveyor) describe(p *peer, rec *bus.Rec, known bus.Copy, how evidence,
 	c := &rankedCopy{member: known.Member, empty: true, evidence: how}
 	c.binding = async && known.Member == rec.Primary && data.is(bus.StatResumed) && s.rules.bindsCleanStop()
 	if how == unknown {
-		c.mayReturn = min(s.members.silent(p), s.now-s.quorumSince) < s.patience(p, last)
+		c.mayReturn = min(s.members.silent(p), s.now-s.quorumSince) < s.waitLimit(p, last)
 		if c.binding {
 			c.position = known.Stat.Position()
 		}
@@ -129,18 +129,18 @@ func (s *surveyor) describe(p *peer, rec *bus.Rec, known bus.Copy, how evidence,
 // startupGrace is the time for a node that starts together with the candidate to make itself known.
 const startupGrace = 5 * Second
 
-// patience returns how long a candidate that is not complete (see shardCopies.complete) waits for the silent node p.
+// waitLimit returns how long a candidate that is not complete (see shardCopies.complete) waits for the silent node p.
 // The limit is 2 T, less the time for which the last primary served without p. The voters report that time, so a
 // restarted candidate knows it too.
-func (s *surveyor) patience(p *peer, last lastRenewal) Mono {
+func (s *surveyor) waitLimit(p *peer, last lastRenewal) Mono {
 	absent := last.servedWithout(p.row.ID)
 	if absent >= s.t()/2 && last.floor.Offset > 0 && s.copies.data.stat().Position().Compare(last.floor) >= 0 {
 		return 0 // this copy has every write from before p failed
 	}
-	return max(2*s.t()-absent, s.shortestPatience())
+	return max(2*s.t()-absent, s.shortestWait())
 }
 
-func (s *surveyor) shortestPatience() Mono { return min(2*s.t(), startupGrace) }
+func (s *surveyor) shortestWait() Mono { return min(2*s.t(), startupGrace) }
 
 // couldJoin reports whether an async replica outside the in-sync set counts as intact: it was replicating, and lacks at
 // most the writes since the last lease renewal. Async mode may lose those writes, unless they belong to a slot

@@ -57,16 +57,16 @@ type shardRegister struct {
 	bus.Register
 
 	// The last lease granted.
-	holder      bus.NodeID
-	holderLife  uint64 // peer.boot
-	holderSite  uint64
-	leaseUntil  Mono
-	leaseEpoch  uint64   // no lease of a higher epoch was granted
-	leaseStat   bus.Stat // the holder's position at the last renewal
-	floor       int64    // LeaseReq.Floor of the last renewal
-	floorAt     Mono     // when this voter received it; 0 if it was inherited
-	renewedAt   Mono
-	requestedAt int64 // the holder's clock at its newest request
+	holder       bus.NodeID
+	holderBootID uint64 // peer.boot
+	holderSite   uint64
+	leaseUntil   Mono
+	leaseEpoch   uint64   // no lease of a higher epoch was granted
+	leaseStat    bus.Stat // the holder's position at the last renewal
+	floor        int64    // LeaseReq.Floor of the last renewal
+	floorAt      Mono     // when this voter received it; 0 if it was inherited
+	renewedAt    Mono
+	requestedAt  int64 // the holder's clock at its newest request
 
 	// slotsMovedAt is when this voter last accepted a map that changes the shard's slots; 0 if it has not.
 	slotsMovedAt Mono
@@ -86,17 +86,17 @@ type shardRegister struct {
 	savedBy uint64
 
 	// The candidate that has the promise.
-	votedFor  bus.Member
-	votedLife uint64
+	votedFor    bus.Member
+	votedBootID uint64
 }
 
 // heldBy reports whether the last lease went to p's current process.
-func (r *shardRegister) heldBy(p *peer) bool { return r.holder == p.row.ID && r.holderLife == p.boot }
+func (r *shardRegister) heldBy(p *peer) bool { return r.holder == p.row.ID && r.holderBootID == p.boot }
 
 // repeatsRequest reports whether the process that has the promise asks for it again, because the answer was lost. A candidate
 // proposes once per epoch, so the vote can be repeated until it has.
 func (r *shardRegister) repeatsRequest(p *peer, b *bus.VoteReq) bool {
-	return b.Epoch == r.Promised && r.Rec.Epoch < b.Epoch && r.votedFor == b.Cand && r.votedLife == p.boot
+	return b.Epoch == r.Promised && r.Rec.Epoch < b.Epoch && r.votedFor == b.Cand && r.votedBootID == p.boot
 }
 
 // promisedOnlyTo reports whether all promises above epoch went to the holder p, which is moving to a higher epoch.

@@ -334,13 +334,13 @@ func (r rules) keepsOut(members *membership, id bus.NodeID) bool {
 	return members.banned(id) && !r.omits(RuleBan)
 }
 
-// sharesLives: nodes tell each other which process of a node is the newest, and an older one stands down.
-func (r rules) sharesLives() bool { return !r.omits(RuleNewestBoot) }
+// sharesBootIDs: nodes tell each other which process of a node is the newest, and an older one stands down.
+func (r rules) sharesBootIDs() bool { return !r.omits(RuleNewestBoot) }
 
-// currentLife: a node ignores the processes of p below the newest that it has heard of from any source.
-func (r rules) currentLife(members *membership, p *peer) uint64 {
+// currentBootID: a node ignores the processes of p below the newest that it has heard of from any source.
+func (r rules) currentBootID(members *membership, p *peer) uint64 {
 	switch {
-	case r.sharesLives():
+	case r.sharesBootIDs():
 		return p.newest()
 	case members.silent(p) > members.t():
 		return 0
@@ -349,7 +349,7 @@ func (r rules) currentLife(members *membership, p *peer) uint64 {
 }
 
 // startsOnProbation: a process checks for its predecessor before it acts as the node.
-func (r rules) startsOnProbation() bool { return r.sharesLives() && !r.omits(RuleProbation) }
+func (r rules) startsOnProbation() bool { return r.sharesBootIDs() && !r.omits(RuleProbation) }
 
 // stateRolledBack: a process whose state file holds fewer saves than its predecessor announced has lost promises.
 // A first start announces 0.

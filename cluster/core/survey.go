@@ -36,7 +36,7 @@ type surveyState struct {
 type surveyAnswer struct {
 	*bus.Report
 	copy     bus.Copy
-	life     uint64
+	bootID   uint64
 	voterVer uint64
 	at       Mono
 }
@@ -100,7 +100,7 @@ func (s *surveyor) stop() { s.surveyState = surveyState{} }
 // send sends the survey that is due to the voters and the shard. stat describes this node.
 func (s *surveyor) send(stat bus.Stat) {
 	s.due = false
-	ping := &bus.Ping{Reply: true, Stat: stat, Survey: &bus.Survey{Shard: s.shard(), Life: s.life, Seq: s.seq}}
+	ping := &bus.Ping{Reply: true, Stat: stat, Survey: &bus.Survey{Shard: s.shard(), BootID: s.life, Seq: s.seq}}
 	for _, p := range s.members.nodes {
 		if p.row.Shard == s.shard() || has(s.chosen.voters, p.row.ID) {
 			s.out.sendUrgent(p.row.ID, ping, s.chosen.voterVer, 0)
@@ -110,7 +110,7 @@ func (s *surveyor) send(stat bus.Stat) {
 
 func (s *surveyor) onReport(from *bus.Header, stat bus.Stat, r *bus.Report) {
 	old, known := s.answers[from.From]
-	if q := r.Survey; s.first == 0 || q.Life != s.life || q.Shard != s.shard() || q.Seq < s.first || known && q.Seq < old.Survey.Seq {
+	if q := r.Survey; s.first == 0 || q.BootID != s.life || q.Shard != s.shard() || q.Seq < s.first || known && q.Seq < old.Survey.Seq {
 		return
 	}
 	s.answers[from.From] = surveyAnswer{r, bus.Copy{Member: bus.NewMember(from.From, from.Inc), Stat: stat}, from.Boot, from.VoterVer, s.now}
@@ -121,7 +121,7 @@ func (s *surveyor) onReport(from *bus.Header, stat bus.Stat, r *bus.Report) {
 func (s *surveyor) answer(id bus.NodeID, since uint64) (surveyAnswer, bool) {
 	a, ok := s.answers[id]
 	p := s.members.find(id)
-	return a, ok && p != nil && a.Survey.Seq >= since && a.life == p.boot && s.now-a.at <= s.t()/2
+	return a, ok && p != nil && a.Survey.Seq >= since && a.bootID == p.boot && s.now-a.at <= s.t()/2
 }
 
 // voterReports returns the voters' valid reports (see answer) by voter index, and whether they form a quorum.

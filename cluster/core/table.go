@@ -401,8 +401,8 @@ func (m *Machine) joinCluster(p *peer, msg *bus.Msg) bool {
 		m.adopt(msg.Cluster, msg.From, msg.VoterVer > 0, "learned from "+p.row.ID.Short())
 		return true
 	}
-	if m.now-p.toldAt >= m.tickEvery() { // it must adopt mine: let it hear the id
-		p.toldAt = m.now
+	if m.now-p.notifiedAt >= m.tickEvery() { // it must adopt mine: let it hear the id
+		p.notifiedAt = m.now
 		if m.agreesWithMap(&p.row) {
 			m.send(p.row.ID, m.wholeMap())
 		} else {

@@ -140,7 +140,7 @@ func (v *voter) onVoteReq(p *peer, b *bus.VoteReq) (voted bool) {
 	case r.Promised == r.leaseEpoch:
 		r.bumpFrom = r.Promised
 	}
-	r.votedFor, r.votedLife, r.denyUntil = b.Cand, p.boot, 0
+	r.votedFor, r.votedBootID, r.denyUntil = b.Cand, p.boot, 0
 	if forced {
 		r.reservedUntil = v.now + v.t()/2
 	}

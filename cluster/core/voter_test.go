@@ -65,7 +65,7 @@ func (f voterFixture) savesRegister() bool { return f.out.dirty["reg."+f.r.Shard
 func (f voterFixture) endLease() { f.r.leaseUntil = 0 }
 
 // leaseToClone gives the lease to another process with the primary's ID.
-func (f voterFixture) leaseToClone() { f.r.holderLife++ }
+func (f voterFixture) leaseToClone() { f.r.holderBootID++ }
 
 // acceptMapWithoutTheShard leaves an accepted slot map whose outcome is unknown.
 func (f voterFixture) acceptMapWithoutTheShard() {
@@ -119,7 +119,7 @@ func TestVotesWaitForLeases(t *testing.T) {
 			return !f.votes(f.primary, bus.VoteBump)
 		},
 		"a bump waits for another node's lease": func(f voterFixture) bool {
-			f.r.holder, f.r.holderLife = f.replica.row.ID, f.replica.boot
+			f.r.holder, f.r.holderBootID = f.replica.row.ID, f.replica.boot
 			return !f.votes(f.primary, bus.VoteBump)
 		},
 		"a release does not end a clone's lease": func(f voterFixture) bool {

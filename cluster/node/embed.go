@@ -54,11 +54,11 @@ func startInstance(ctx context.Context, o Options, dir dataDir, clustered bool) 
 		n.Stop()
 		return nil, errors.Join(err, dir.release())
 	}
-	life, kill := context.WithCancel(context.Background())
+	lifetime, kill := context.WithCancel(context.Background())
 	in := &Instance{node: n, kill: kill, shutdowns: make(chan chan<- error), done: make(chan struct{})}
 	go func() {
 		defer close(in.done)
-		in.err = errors.Join(in.run(life.Done()), dir.release())
+		in.err = errors.Join(in.run(lifetime.Done()), dir.release())
 	}()
 	return in, nil
 }

@@ -34,7 +34,7 @@ type mode interface {
 	Loaded()
 	Tick()
 	Leave(context.Context, admin.ShutdownOptions) error
-	Drain(ctx context.Context, patience time.Duration)
+	Drain(ctx context.Context, waitLimit time.Duration)
 	CloseRequests()
 	Close()
 

@@ -20,9 +20,9 @@ func (n *node) admit(a shard.Admission) {
 	n.disp.SetAdmission(dispatchAdmission(a, n.loadPatience))
 }
 
-func dispatchAdmission(a shard.Admission, loadPatience time.Duration) dispatch.Admission {
+func dispatchAdmission(a shard.Admission, loadTimeout time.Duration) dispatch.Admission {
 	d := dispatch.Admission{
-		Loading: a.Loading, LoadingAside: a.LoadingAside, LoadPatience: loadPatience,
+		Loading: a.Loading, LoadingInBackground: a.LoadingInBackground, LoadTimeout: loadTimeout,
 		Replica: a.Replica, ReadOnly: a.ReadOnly, Promoting: a.Promoting, RoleVersion: a.RoleVersion,
 		Stale: a.Stale, FewReplicas: a.FewReplicas, Misconf: resp.Error(a.DiskError), Redirect: a.Redirect,
 		Standby: a.Standby,

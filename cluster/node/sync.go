@@ -51,7 +51,7 @@ func (n *node) replTarget() repl.Target {
 		Policy: func() store.Policy { return clockPolicy(n.cfg.Now()) },
 		Loading: func(how repl.LoadHow, on bool) {
 			if how == repl.LoadAside {
-				n.setLoading(shard.LoadAside, on)
+				n.setLoading(shard.LoadInBackground, on)
 				return
 			}
 			n.setLoading(shard.LoadSync, on)

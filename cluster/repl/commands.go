@@ -525,7 +525,7 @@ func (e *Engine) role(c *command.Ctx) {
 		asReplica(primary.Addr().String(), int(primary.Port()), progress.Streaming)
 		return
 	}
-	if l := e.asReplica.toldLink(); l != nil && !c.Sess.Endpoint() {
+	if l := e.asReplica.reportedLink(); l != nil && !c.Sess.Endpoint() {
 		asReplica(l.host, l.port, l.status().Shown())
 		return
 	}
@@ -562,7 +562,7 @@ func timeoutOf(b []byte) (int64, resp.Error) {
 }
 
 func (e *Engine) waitCommand(c *command.Ctx) {
-	if e.asReplica.toldLink() != nil {
+	if e.asReplica.reportedLink() != nil {
 		c.Fail(resp.ErrWaitOnReplica)
 		return
 	}
@@ -599,7 +599,7 @@ func (e *Engine) waitaofCommand(c *command.Ctx) {
 		c.Fail(bad)
 		return
 	}
-	if e.asReplica.toldLink() != nil {
+	if e.asReplica.reportedLink() != nil {
 		c.Fail(resp.ErrWaitAOFOnReplica)
 		return
 	}

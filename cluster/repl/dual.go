@@ -146,7 +146,7 @@ func (l *link) dualSync(in *bufio.Reader, main io.Reader) (stream io.Reader, err
 	e.emit(EvLink, "MASTER <-> REPLICA sync: Master accepted a Partial Resynchronization, RDB load in background.")
 	s.put(buffered(in))
 	l.stash.Store(s)
-	e.goes(func() { s.fill(main, l) })
+	e.spawn(func() { s.fill(main, l) })
 	if _, err := l.fullSync(sideIn, id, offset); err != nil {
 		e.emit(EvLink, "Aborting dual channel sync")
 		s.take()

@@ -54,7 +54,7 @@ func New(d Deps, o Options) (*Engine, error) {
 	d.Now = func() int64 { return origin + time.Since(began).Milliseconds() }
 	e := &Engine{env: &env{deps: d, storage: d.Storage, wall: wall, quit: make(chan struct{}), disk: disk.OS{}}}
 	e.roleState.env, e.replica = e.env, roleView{&e.roleState.replica}
-	e.life, e.endLife = context.WithCancel(context.Background())
+	e.lifetime, e.cancel = context.WithCancel(context.Background())
 	e.opts.Store(&o)
 	id, err := e.randomHex()
 	if err != nil {
@@ -91,8 +91,8 @@ func (e *Engine) Start() {
 	}
 	e.asPrimary.start()
 	e.asReplica.start()
-	e.goes(e.runCron)
-	e.goes(e.runFailoverEnds)
+	e.spawn(e.runCron)
+	e.spawn(e.runFailoverEnds)
 }
 
 // Close ends all connections and goroutines and waits for them.
@@ -105,7 +105,7 @@ func (e *Engine) Close() {
 		return
 	}
 	close(e.quit)
-	e.endLife()
+	e.cancel()
 	e.asReplica.close()
 	e.asPrimary.close()
 	e.running.Wait()
@@ -187,7 +187,7 @@ func (e *Engine) Quiesce() (release func()) { return e.Stream.Quiesce() }
 // of ours stay: they are disconnected only when our history turns out to be another one.
 // later is not nil when the caller holds stripes: it is given what to do once they are free.
 func (e *Engine) Follow(host string, port int, later func(func())) bool {
-	if told := e.asReplica.toldLink(); told != nil && told.port == port && command.Is([]byte(told.host), host) {
+	if told := e.asReplica.reportedLink(); told != nil && told.port == port && command.Is([]byte(told.host), host) {
 		return false
 	}
 	if later != nil {
@@ -201,7 +201,7 @@ func (e *Engine) Follow(host string, port int, later func(func())) bool {
 // one stays valid up to here, so that our siblings can continue with us. It reports false when
 // we are a primary already.
 func (e *Engine) Promote(later func(func())) bool {
-	if e.asReplica.toldLink() == nil {
+	if e.asReplica.reportedLink() == nil {
 		return false
 	}
 	if later != nil {

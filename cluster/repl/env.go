@@ -38,12 +38,12 @@ type env struct {
 	quit    chan struct{} // closed by Close
 	running sync.WaitGroup
 
-	// life ends at Close. It bounds the loads that outlast their link.
-	life    context.Context
-	endLife context.CancelFunc
+	// lifetime ends at Close. It bounds the loads that outlast their link.
+	lifetime context.Context
+	cancel   context.CancelFunc
 }
 
-func (e *env) goes(f func()) {
+func (e *env) spawn(f func()) {
 	e.running.Add(1)
 	go func() {
 		defer e.running.Done()

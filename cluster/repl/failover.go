@@ -199,7 +199,7 @@ func (e *Engine) duringFailover(turn uint64, f func()) {
 	if e.closed {
 		return
 	}
-	e.goes(func() {
+	e.spawn(func() {
 		e.roleMu.Lock()
 		defer e.roleMu.Unlock()
 		if now, latest := e.handover.current(); latest == turn && now.state != noFailover {

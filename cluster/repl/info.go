@@ -12,7 +12,7 @@ import (
 // Register adds the fields of INFO replication to s, in Redis' order.
 func (e *Engine) Register(s *stat.Section) {
 	s.Text("role", "master or slave", func() string {
-		if e.asReplica.toldLink() != nil {
+		if e.asReplica.reportedLink() != nil {
 			return "slave"
 		}
 		return "master"
@@ -92,7 +92,7 @@ func (e *primarySide) lagBytes(emit func(string, float64)) {
 }
 
 func (e *replicaSide) linkRows(emit func(name, value string)) {
-	l := e.toldLink()
+	l := e.reportedLink()
 	if l == nil {
 		return
 	}

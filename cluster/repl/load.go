@@ -201,7 +201,7 @@ func (l *link) load(in incoming, how LoadHow) error {
 	defer l.update((*progress.Link).EndLoad)
 	if inPlace {
 		if in.received {
-			ctx = e.life // this may be the shard's last copy, so a role change waits for it
+			ctx = e.lifetime // this may be the shard's last copy, so a role change waits for it
 		}
 		e.downstream.dropAll("this node is loading a full sync from its own primary") // their snapshot would keep the old data in memory
 		e.emit(EvLoad, "MASTER <-> REPLICA sync: Flushing old data")

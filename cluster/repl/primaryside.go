@@ -50,9 +50,9 @@ func (e *primarySide) start() {
 		e.expectReplicasLocked(upstream{})
 		e.mu.Unlock()
 	}
-	e.goes(e.runPump)
-	e.goes(e.runSyncs)
-	e.goes(func() { e.tail.run(e.quit) })
+	e.spawn(e.runPump)
+	e.spawn(e.runSyncs)
+	e.spawn(func() { e.tail.run(e.quit) })
 }
 
 // close disconnects the replicas and admits no more.

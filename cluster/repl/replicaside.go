@@ -57,8 +57,8 @@ func (e *replicaSide) currentLink() *link {
 	return e.link
 }
 
-// toldLink returns the link that commands report, or nil if they report a primary.
-func (e *replicaSide) toldLink() *link {
+// reportedLink returns the link that commands report, or nil if they report a primary.
+func (e *replicaSide) reportedLink() *link {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	switch {
@@ -103,7 +103,7 @@ func (e *replicaSide) start() {
 	defer e.mu.Unlock()
 	e.started = true
 	if l := e.link; l != nil {
-		e.goes(func() { l.run(nil) })
+		e.spawn(func() { l.run(nil) })
 	}
 }
 
@@ -146,9 +146,9 @@ func (e *replicaSide) follow(host string, port int) bool {
 		// A former primary's data matches the end of its own journal, so it may ask for a partial sync. The new primary
 		// grants that only if it knows the replication ID, as a former replica of this node does.
 		e.data.matchJournal()
-		e.goes(func() { l.run(nil) })
+		e.spawn(func() { l.run(nil) })
 	default:
-		e.goes(func() { l.run(old.done) })
+		e.spawn(func() { l.run(old.done) })
 	}
 	return true
 }
@@ -211,7 +211,7 @@ func (e *replicaSide) reconnect(suspended *link) {
 	if suspended != nil && e.link == suspended && !e.closed {
 		next := e.successorLocked(suspended.host, suspended.port)
 		e.link = next
-		e.goes(func() { next.run(nil) })
+		e.spawn(func() { next.run(nil) })
 	}
 }
 

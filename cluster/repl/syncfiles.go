@@ -117,7 +117,7 @@ type baseCopy struct {
 
 // startBaseCopy starts a copy that outlives the link, as a load in place does. The caller must close it before it closes received.
 func (e *replicaSide) startBaseCopy(o *Options, received *rdbFile, was disk.Info) *baseCopy {
-	ctx, cancel := context.WithCancel(e.life)
+	ctx, cancel := context.WithCancel(e.lifetime)
 	c := &baseCopy{disk: e.disk, cancel: cancel, done: make(chan struct{})}
 	go func() {
 		defer close(c.done)
@@ -206,12 +206,12 @@ func (l *link) restoreFile(rejected *rdbFile, old, path string) {
 
 // abandonInPlace discards a failed load that has replaced the old data, and reloads the data files if possible.
 func (e *replicaSide) abandonInPlace(ds Dataset) {
-	if !e.data.get().flushed || e.life.Err() != nil || e.deps.Files == nil || !e.deps.Files.CanReload() {
+	if !e.data.get().flushed || e.lifetime.Err() != nil || e.deps.Files == nil || !e.deps.Files.CanReload() {
 		ds.Discard()
 		return
 	}
 	e.warn(EvLoad, "The full sync failed after the old data was flushed. Reloading the data files.")
-	if err := e.deps.Files.Reload(e.life, ds.Discard, e.reloaded); err != nil {
+	if err := e.deps.Files.Reload(e.lifetime, ds.Discard, e.reloaded); err != nil {
 		e.warn(EvLoad, "Cannot reload the data files: %v", err)
 	}
 }

@@ -19,8 +19,8 @@ const (
 	errIndexMemory resp.Error = "OOM The search index does not fit into maxmemory"
 	errRedefined   resp.Error = "TRYAGAIN The search index has changed"
 
-	// buildPatience is how long one attempt waits for a build. FT.INFO then reports the progress of a new index.
-	buildPatience = 250 * time.Millisecond
+	// buildTimeout is how long one attempt waits for a build. FT.INFO then reports the progress of a new index.
+	buildTimeout  = 250 * time.Millisecond
 	maxListedKeys = 10000
 )
 
@@ -110,7 +110,7 @@ func (c *call) awaitIndex(x *index, q *question) (*index, error) {
 		case <-x.built:
 		case <-x.queue.closed:
 		case <-c.ctx.Done():
-		case <-time.After(buildPatience):
+		case <-time.After(buildTimeout):
 		}
 	case c.replayed || n.isSmall():
 		return x, n.buildNow(c.ctx, c.txn, x, true)

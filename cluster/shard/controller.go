@@ -118,17 +118,17 @@ func (c *Controller) admission() Admission {
 	relaying, last := c.journal.relaying, c.state.Admission
 	a := Admission{
 		// Startup lasts until the role is in force, because a replica must refuse the writes that waited for the load.
-		Loading:      c.startup != started || c.replacingData(),
-		LoadingAside: c.loads&LoadAside != 0,
-		Replica:      relaying,
-		ReadOnly:     c.cfg.ReadOnly && (relaying || c.upstream != ""),
-		Promoting:    relaying && c.view.Serving,
-		Stale:        relaying && c.health.Stale,
-		FewReplicas:  !relaying && (c.health.FewReplicas || c.health.Shortage != 0),
-		DiskError:    c.disk.Error,
-		Standby:      c.standby,
-		Holds:        c.holds,
-		RoleVersion:  last.RoleVersion,
+		Loading:             c.startup != started || c.replacingData(),
+		LoadingInBackground: c.loads&LoadInBackground != 0,
+		Replica:             relaying,
+		ReadOnly:            c.cfg.ReadOnly && (relaying || c.upstream != ""),
+		Promoting:           relaying && c.view.Serving,
+		Stale:               relaying && c.health.Stale,
+		FewReplicas:         !relaying && (c.health.FewReplicas || c.health.Shortage != 0),
+		DiskError:           c.disk.Error,
+		Standby:             c.standby,
+		Holds:               c.holds,
+		RoleVersion:         last.RoleVersion,
 	}
 	if !c.cfg.Cluster {
 		a.Redirect = c.upstream
@@ -152,7 +152,7 @@ func (c *Controller) admission() Admission {
 }
 
 // replacingData reports whether a load other than the one at startup leaves the data set incomplete.
-func (c *Controller) replacingData() bool { return c.loads&^LoadAside != 0 }
+func (c *Controller) replacingData() bool { return c.loads&^LoadInBackground != 0 }
 
 func (in Pause) apply(c *Controller, _ *Effects)    { c.handover.wanted = in.Tok }
 func (in Upstream) apply(c *Controller, _ *Effects) { c.upstream = in.Addr }

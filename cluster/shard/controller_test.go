@@ -90,7 +90,7 @@ func TestAdmission(t *testing.T) {
 		{"elected and writable", clustered, true, []Input{ReadOnly(false), elected}, Promoting, Admission{Replica: true, Promoting: true}, Wait},
 		{"not elected", clustered, false, nil, Unelected, Admission{}, Admit},
 		{"loads overlap", standalone, false, []Input{Load{LoadSync, true}, Load{LoadDamaged, true}, Load{LoadSync, false}}, Loading, Admission{Loading: true}, Refuse},
-		{"load aside", standalone, false, []Input{Load{LoadAside, true}}, Leading, Admission{LoadingAside: true}, Admit},
+		{"load aside", standalone, false, []Input{Load{LoadInBackground, true}}, Leading, Admission{LoadingInBackground: true}, Admit},
 		{"FAILOVER", standalone, false, []Input{Hold{HoldFailover, true}}, HandingOver, Admission{Holds: HoldFailover}, Wait},
 		{"a failed restart does not end a shutdown's hold", standalone, false, []Input{Stop{}, Hold{HoldShutdown, false}}, Stopping, Admission{Holds: HoldShutdown}, Wait},
 		{"aborted shutdown", standalone, false, []Input{Stop{}, Stay{}}, Leading, Admission{}, Admit},

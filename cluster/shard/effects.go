@@ -72,17 +72,17 @@ func (p Phase) String() string {
 
 // Admission is the part of the state that the dispatcher enforces.
 type Admission struct {
-	Loading      bool   // commands that need the data wait, and are then refused
-	LoadingAside bool   // the same for commands that conflict with a full sync beside the data
-	Replica      bool   // keys expire only when the primary deletes them
-	ReadOnly     bool   // writes are refused
-	Promoting    bool   // writes wait instead of being refused as read-only
-	Stale        bool   // commands that need the data are refused
-	FewReplicas  bool   // writes are refused
-	Standby      bool   // writes are refused in the whole cluster, and keys neither expire nor are evicted
-	DiskError    string // if not "", writes are refused with it
-	Redirect     string // if not "", the address to which capable clients are redirected
-	Holds        HoldReason
+	Loading             bool   // commands that need the data wait, and are then refused
+	LoadingInBackground bool   // the same for commands that conflict with a full sync beside the data
+	Replica             bool   // keys expire only when the primary deletes them
+	ReadOnly            bool   // writes are refused
+	Promoting           bool   // writes wait instead of being refused as read-only
+	Stale               bool   // commands that need the data are refused
+	FewReplicas         bool   // writes are refused
+	Standby             bool   // writes are refused in the whole cluster, and keys neither expire nor are evicted
+	DiskError           string // if not "", writes are refused with it
+	Redirect            string // if not "", the address to which capable clients are redirected
+	Holds               HoldReason
 	// RoleVersion changes when a read-only refusal becomes void. A request is admitted before it is routed,
 	// so an election can come in between. If the version has changed by then, the request is admitted again.
 	RoleVersion uint8

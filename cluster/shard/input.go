@@ -58,11 +58,11 @@ type LoadKind uint8
 
 // The kinds of load.
 const (
-	LoadReload   LoadKind = 1 << iota // DEBUG RELOAD or DEBUG LOADAOF
-	LoadSync                          // a full sync replaces the data in place
-	LoadDamaged                       // the files were damaged, and no full sync has replaced them yet
-	LoadAside                         // a full sync is loaded beside the data, which stays readable
-	LoadFallback                      // the data files are reloaded after a failed LoadSync
+	LoadReload       LoadKind = 1 << iota // DEBUG RELOAD or DEBUG LOADAOF
+	LoadSync                              // a full sync replaces the data in place
+	LoadDamaged                           // the files were damaged, and no full sync has replaced them yet
+	LoadInBackground                      // a full sync is loaded beside the data, which stays readable
+	LoadFallback                          // the data files are reloaded after a failed LoadSync
 )
 
 // Journal reports the journal's mode. Step it during [TaskStart], and whenever the mode may have changed,

@@ -25,7 +25,7 @@ func (c *checker) published(p *proc, s shard.State) {
 	}
 }
 
-// replyAudit checks invariant 24 for one life of a process. It observes the replicas and the disk directly, and
+// replyAudit checks invariant 24 for one process. It observes the replicas and the disk directly, and
 // uses nothing that the commit tracker has computed. Positions are journal totals.
 type replyAudit struct {
 	p      *proc

@@ -6,14 +6,14 @@ import (
 	"github.com/sextantdb/sextant/cluster/shard"
 )
 
-// driver performs the effects of one life of a process. It implements outbox.Driver.
+// driver performs the effects of one process. It implements outbox.Driver.
 type driver struct {
-	p    *proc
-	life int
+	p   *proc
+	run int
 }
 
-// alive is false once a trap has ended this life in the middle of its effects.
-func (d driver) alive() bool { return d.p.up && d.p.life == d.life && d.p.w.bad == nil }
+// alive is false once a trap has ended this process in the middle of its effects.
+func (d driver) alive() bool { return d.p.up && d.p.life == d.run && d.p.w.bad == nil }
 
 func (p *proc) queue(e core.Effects) {
 	p.wake = e.Wake
@@ -105,7 +105,7 @@ func (d driver) saved(save *core.Save, state core.Inspect) {
 	p.insp, state = state, p.insp
 	w.check.saved(p, save)
 	p.insp = state
-	if !save.Lazy && p.sprung(buggifySave) { // durable, but no message of this life shows it
+	if !save.Lazy && p.sprung(buggifySave) { // durable, but no message of this process shows it
 		return
 	}
 	if p.unsaved == save.Tok {

@@ -55,7 +55,7 @@ func (p *proc) restore(from *dataset) {
 
 func (p *proc) saveNow() { p.files.snapshot, p.files.cut = p.data.snapshot(), p.w.now }
 
-// runSaves reaches save points, or syncs the log, for one life.
+// runSaves reaches save points, or syncs the log, for one process.
 func (s *server) runSaves() {
 	every := s.p.w.p.T
 	switch s.p.w.p.persistence {

@@ -41,9 +41,9 @@ func (p *proc) endHang() {
 	p.w.log("--- the disk of %s recovers", p)
 	p.disk.hang = hang{}
 	p.touched = max(p.touched, p.w.now)
-	life := p.life
+	run := p.life
 	for _, complete := range h.calls {
-		if p.up && p.life == life { // a trap may end the process
+		if p.up && p.life == run { // a trap may end the process
 			complete()
 		}
 	}

@@ -52,7 +52,7 @@ type groupsWorld struct {
 // partialCopy is the value of a key whose copy has only begun.
 const partialCopy = -1
 
-// groupsNode drives the machine for one life of a process, as package keygroup/registry does.
+// groupsNode drives the machine for one process, as package keygroup/registry does.
 type groupsNode struct {
 	*sharedReplica
 	machine   keygroup.Machine

@@ -145,8 +145,8 @@ func (w *World) listsOnlyOutlivedBans() (found bool) {
 
 func (w *World) banWasOutlived(id bus.NodeID) (banned bool) {
 	for _, p := range w.procs {
-		life, removed := w.check.bans[bannedBy{id, p}]
-		if removed && life == p.life {
+		run, removed := w.check.bans[bannedBy{id, p}]
+		if removed && run == p.life {
 			return false
 		}
 		banned = banned || removed

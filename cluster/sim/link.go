@@ -73,17 +73,17 @@ func (d *dataset) setLoading(on bool) {
 	}
 }
 
-// run drives the link to the primary for one life.
-func (d *dataset) run(life int) {
+// run drives the link to the primary for one process.
+func (d *dataset) run(runNumber int) {
 	w := d.p.w
 	w.at(d.p.r.in(w.p.ReplEvery/2, w.p.ReplEvery), func() {
-		if !d.p.up || d.p.life != life {
+		if !d.p.up || d.p.life != runNumber {
 			return
 		}
 		if d.answers() && d.relaying && d.upstream.IP != "" {
 			d.pull()
 		}
-		d.run(life)
+		d.run(runNumber)
 	})
 }
 

@@ -43,7 +43,7 @@ func (p *proc) ownsSlotOf(key int) bool {
 	return owned && p.view.Nodes[owner].Shard == p.view.Shard
 }
 
-// copyMonitor holds the proof for one life of a process. Its hooks accept a nil receiver.
+// copyMonitor holds the proof for one process. Its hooks accept a nil receiver.
 type copyMonitor struct {
 	*server
 	r       *rng
@@ -53,7 +53,7 @@ type copyMonitor struct {
 }
 
 func newCopyMonitor(s *server) *copyMonitor {
-	m := &copyMonitor{server: s, r: stream(s.p.w.plan.Seed, forReaders+uint64(s.p.i)<<16+uint64(s.life))}
+	m := &copyMonitor{server: s, r: stream(s.p.w.plan.Seed, forReaders+uint64(s.p.i)<<16+uint64(s.run))}
 	m.whenRunning(0, m.tick)
 	return m
 }

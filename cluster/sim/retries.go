@@ -19,9 +19,9 @@ const (
 	requestStuck        = "request waits in a healthy cluster"
 )
 
-// retryPatience is the silence of an owner after which a client has timed out and sent its request again, unless the node timeout
+// retryTimeout is the silence of an owner after which a client has timed out and sent its request again, unless the node timeout
 // is shorter.
-const retryPatience = 2 * time.Second
+const retryTimeout = 2 * time.Second
 
 // clientHabit is how an endpoint client treats its connection.
 type clientHabit uint8
@@ -30,7 +30,7 @@ const (
 	staysQuiet        clientHabit = iota
 	staysBusy                     // it keeps its connection throttled
 	halfCloses                    // right after each request
-	leaves                        // after retryPatience
+	leaves                        // after retryTimeout
 	leavesWithBacklog             // likewise, and only reading ahead reveals it
 	clientHabits
 )
@@ -41,7 +41,7 @@ type retrier struct {
 	slot  slot.Slot
 	habit clientHabit
 
-	life     *server // of the entry node when the request began; nil between requests
+	server   *server // of the entry node when the request began; nil between requests
 	waiter   liveness.Waiter
 	failed   bool      // an attempt has failed
 	silent   *proc     // the owner that has not answered since silentAt
@@ -68,8 +68,8 @@ func (r *retrier) step(w *World) {
 		return
 	}
 	now := time.Duration(r.entry.local())
-	if r.life != r.entry.srv {
-		*r = retrier{entry: r.entry, slot: r.slot, habit: r.habit, life: r.entry.srv, answeredAt: r.answeredAt, droppedAt: r.droppedAt}
+	if r.server != r.entry.srv {
+		*r = retrier{entry: r.entry, slot: r.slot, habit: r.habit, server: r.entry.srv, answeredAt: r.answeredAt, droppedAt: r.droppedAt}
 		r.waiter.Begin(now, liveness.Pipelined)
 	}
 	owner, outage := r.judge(w, rules, now)
@@ -85,7 +85,7 @@ func (r *retrier) step(w *World) {
 		if r.habit == staysQuiet || r.habit == staysBusy {
 			w.violated(requestDropped, "%s has dropped the request of a client that is present", r.entry)
 		}
-		r.life, r.droppedAt = nil, w.now
+		r.server, r.droppedAt = nil, w.now
 		w.counts.droppedRequests++
 	case liveness.Send:
 		r.attempt(w, owner, now)
@@ -109,7 +109,7 @@ func (r *retrier) judge(w *World, rules liveness.Rules, now time.Duration) (*pro
 	if r.silent != nil {
 		member.Silence = time.Duration(r.entry.local() - r.silentAt)
 	}
-	crashed := member.Silence >= min(retryPatience, rules.NodeTimeout) && !node.Leaving && !node.Handshake
+	crashed := member.Silence >= min(retryTimeout, rules.NodeTimeout) && !node.Leaving && !node.Handshake
 	r.timedOut = r.timedOut || r.failed && crashed
 	survey := rules.Survey(v.State, []liveness.Member{member})
 	return owner, r.waiter.Judge(now, &survey, []*topology.Node{node})
@@ -138,7 +138,7 @@ func (r *retrier) attempt(w *World, owner *proc, now time.Duration) {
 	if r.hasLeft() {
 		w.violated(abandonedRequestRan, "through %s on %s", r.entry, owner)
 	}
-	r.life, r.answeredAt = nil, w.now
+	r.server, r.answeredAt = nil, w.now
 }
 
 // checkRetriers requires that the members of a converged cluster have answered each client since that time, and dropped no request.

@@ -50,21 +50,21 @@ func newFleet(pl Plan, seeds int, named, traced bool) *fleet {
 	return f
 }
 
-// seeder is the formation driver of one life of a process, like that in cluster/node.
+// seeder is the formation driver of one process, like that in cluster/node.
 type seeder struct {
-	life       int
+	run        int
 	machine    formation.Machine
 	surveying  bool
 	surveyedAt core.Mono
 	stepAt     core.Mono
-	reconciler *reconciler // nil before the first life
+	reconciler *reconciler // nil before the first start
 }
 
-// drive steps the machine of p's current life, for the rest of the run.
+// drive steps the machine of p's current process, for the rest of the run.
 func (f *fleet) drive(p *proc, s *seeder) {
 	f.w.at(100*ms, func() {
-		if s.life != p.life {
-			s = &seeder{life: p.life, reconciler: &reconciler{f: f, p: p}}
+		if s.run != p.life {
+			s = &seeder{run: p.life, reconciler: &reconciler{f: f, p: p}}
 			f.status[p.i] = formation.Status{}
 		}
 		if f.w.now >= s.stepAt {
@@ -79,7 +79,7 @@ func (f *fleet) drive(p *proc, s *seeder) {
 
 func (f *fleet) step(p *proc, s *seeder, survey *formation.Survey) {
 	w := f.w
-	if s.life != p.life || p.view == nil || !p.data.answers() {
+	if s.run != p.life || p.view == nil || !p.data.answers() {
 		return
 	}
 	out := s.machine.Step(formation.Input{
@@ -125,7 +125,7 @@ func (f *fleet) survey(p *proc, skips func(string, uint16) bool) (survey *format
 func (f *fleet) report(seed, caller *proc) formation.Report {
 	v := seed.view
 	r := formation.Report{ID: v.Self, Cluster: v.Cluster.String(), Port: seed.cfg.Port, BusPort: seed.cfg.CPort, Formed: v.VoterVer > 0,
-		Serving: v.State == topology.StateOK, State: f.status[seed.i].State, Stray: f.status[seed.i].Stray, Shape: f.shape}
+		Serving: v.State == topology.StateOK, State: f.status[seed.i].State, UnclaimedKeys: f.status[seed.i].UnclaimedKeys, Shape: f.shape}
 	if r.State == "" {
 		r.State = formation.Forming
 	}

@@ -13,12 +13,12 @@ import (
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 
-// server runs the production shard controller and commit tracker for one life of a process. Like cluster/node, it
+// server runs the production shard controller and commit tracker for one process. Like cluster/node, it
 // only passes inputs to them and performs their effects.
 type server struct {
 	p        *proc
 	d        *dataset
-	life     int
+	run      int
 	r        *rng
 	ctl      shard.Ablated
 	state    shard.State // the controller's last state
@@ -60,7 +60,7 @@ type reply struct {
 // newServer boots the data side of p.
 func newServer(p *proc) *server {
 	w, d := p.w, &p.data
-	s := &server{p: p, d: d, life: p.life, r: stream(w.plan.Seed, forServers+uint64(p.i)<<16+uint64(p.life)), marks: make([]int64, len(d.kv))}
+	s := &server{p: p, d: d, run: p.life, r: stream(w.plan.Seed, forServers+uint64(p.i)<<16+uint64(p.life)), marks: make([]int64, len(d.kv))}
 	if !d.replid.IsZero() && !d.unpositioned {
 		s.files = &shard.Position{ID: d.replid, Offset: d.offset - d.unmarked, Marker: d.marker}
 	}
@@ -89,7 +89,7 @@ func newServer(p *proc) *server {
 // after runs f after d, unless the process has ended.
 func (s *server) after(d core.Mono, f func()) {
 	s.p.w.at(d, func() {
-		if s.p.up && s.p.life == s.life {
+		if s.p.up && s.p.life == s.run {
 			f()
 		}
 	})

@@ -17,7 +17,7 @@ import (
 // This file runs the production shape planner (cluster/membership/shape) in a fleet, on the production machine of the shared state.
 // Slots change their owner without their keys; transfer.go covers the copy.
 
-// reconciler drives the planner for one life of a process, like cluster/node/internal/reconcile.
+// reconciler drives the planner for one process, like cluster/node/internal/reconcile.
 type reconciler struct {
 	f       *fleet
 	p       *proc
@@ -25,16 +25,16 @@ type reconciler struct {
 	busy    bool // a change of the record or a step is in progress
 }
 
-// shapeLeases are the effects of CLUSTER SHAPE STOPPING and HOLD, by process. They end with its life.
+// shapeLeases are the effects of CLUSTER SHAPE STOPPING and HOLD, by process. They end with it.
 type shapeLeases map[*proc]shapeLease
 
 type shapeLease struct {
-	life int
+	run int
 	shape.Activity
 }
 
 func (f *fleet) activity(p *proc) shape.Activity {
-	if lease := f.leases[p]; lease.life == p.life {
+	if lease := f.leases[p]; lease.run == p.life {
 		return lease.Activity
 	}
 	return shape.Activity{}

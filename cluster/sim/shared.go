@@ -42,7 +42,7 @@ func sharedLog(s shared.State) string {
 	return string(e.Value)
 }
 
-// sharedReplica drives the machine for one life of a process, as shared.Replica does.
+// sharedReplica drives the machine for one process, as shared.Replica does.
 type sharedReplica struct {
 	p       *proc
 	srv     *server
@@ -263,16 +263,16 @@ func (w *World) lostFormerVoters(p *proc) bool {
 
 // checkShared checks invariant 32.
 func (w *World) checkShared() {
-	const patience = 30 * core.Second
+	const timeout = 30 * core.Second
 	first := w.joined()[0].srv.shared
 	agreed := func() bool {
 		return !slices.ContainsFunc(w.joined(), func(p *proc) bool {
 			return p.srv.shared.m.Busy() || p.disk.shared.Accepted != first.m.Register().Accepted
 		})
 	}
-	converged := w.until(patience, agreed)
+	converged := w.until(timeout, agreed)
 	token := first.propose()
-	if !converged || !w.until(patience, func() bool { return strings.Contains(w.shared.log, token) && agreed() }) {
+	if !converged || !w.until(timeout, func() bool { return strings.Contains(w.shared.log, token) && agreed() }) {
 		w.violated(sharedStuck, "%s has voters %v\n%s", first.p, first.m.Register().State.Voters, w.dump())
 	}
 	for _, token := range w.shared.refused {

@@ -27,7 +27,7 @@ func (d *dataset) transit(key int) uint64 { return d.kv[d.p.w.p.Keys+key] }
 
 func (d *dataset) setTransit(key int, state uint64) { d.write(d.p.w.p.Keys+key, state) }
 
-// migrator runs the migrations of one life of a process.
+// migrator runs the migrations of one process.
 type migrator struct {
 	*server
 	table   slottable.Table

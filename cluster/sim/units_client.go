@@ -11,7 +11,7 @@ import (
 
 // This file runs the production coordinator of cross-shard units on random nodes.
 
-// unitNetwork implements txn.Network for one life of a process. Requests travel on connections of their own, so they may be lost,
+// unitNetwork implements txn.Network for one process. Requests travel on connections of their own, so they may be lost,
 // delayed and reordered, but are never duplicated.
 type unitNetwork struct{ s *server }
 
@@ -76,7 +76,7 @@ func (w *World) carry(from, to *server, deliver func()) {
 	if !w.net.passes(from.p, to.p) || w.phase == faulty && r.n(400) < w.p.LossPct {
 		return
 	}
-	if w.phase == faulty && r.n(200) == 0 { // a retransmission that outlasts the sender's patience
+	if w.phase == faulty && r.n(200) == 0 { // a retransmission that outlasts the sender's timeout
 		delay += r.in(0, 2*w.p.T)
 	}
 	to.whenRunning(delay, deliver)

@@ -20,7 +20,7 @@ const (
 // wait is a link with a blocked command.
 type wait struct {
 	entry, owner *proc
-	lives        [2]*server // of both when the link was opened; zero while it is closed
+	servers      [2]*server // of both when the link was opened; zero while it is closed
 	opened       core.Mono  // on the owner's clock
 	downSince    core.Mono  // on the entry node's clock: when it last saw the owner online
 	endedAt      core.Mono
@@ -65,10 +65,10 @@ func judges(p, other *proc) (liveness.Rules, liveness.Peer, bool) {
 func (k *wait) step(w *World) {
 	entryRules, owner, entryActs := judges(k.entry, k.owner)
 	ownerRules, entry, ownerActs := judges(k.owner, k.entry)
-	if k.lives != [2]*server{k.entry.srv, k.owner.srv} && w.net.reach(k.entry, k.owner) && owner.Node != nil {
-		k.lives, k.opened, k.downSince, k.failedSince = [2]*server{k.entry.srv, k.owner.srv}, k.owner.local(), k.entry.local(), 0
+	if k.servers != [2]*server{k.entry.srv, k.owner.srv} && w.net.reach(k.entry, k.owner) && owner.Node != nil {
+		k.servers, k.opened, k.downSince, k.failedSince = [2]*server{k.entry.srv, k.owner.srv}, k.owner.local(), k.entry.local(), 0
 	}
-	if !k.owner.up || k.lives[1] != k.owner.srv {
+	if !k.owner.up || k.servers[1] != k.owner.srv {
 		return
 	}
 	ended := false
@@ -84,7 +84,7 @@ func (k *wait) step(w *World) {
 	}
 	switch lost := ownerActs && !k.entry.running() && entry.Node != nil && entry.Node.Health == topology.Failed; {
 	case ended:
-		k.lives, k.endedAt = [2]*server{}, w.now
+		k.servers, k.endedAt = [2]*server{}, w.now
 		w.counts.endedWaits++
 	case !lost:
 		k.failedSince = 0

@@ -51,8 +51,8 @@ const (
 	cacheKeys = 200
 	// cacheTimeoutMs is the node timeout, and Sentinel's down-after-milliseconds.
 	cacheTimeoutMs = 2000
-	// valkeyPatience ends the wait for a Valkey shard. A shorter one would only compare fewer rounds.
-	valkeyPatience = 20 * time.Second
+	// valkeyTimeout ends the wait for a Valkey shard. A shorter one would only compare fewer rounds.
+	valkeyTimeout = 20 * time.Second
 	// pauseLength is how long a Sextant primary pauses where Valkey does not replace its own. It exceeds each limited wait of an election.
 	pauseLength = 4 * cacheTimeoutMs * time.Millisecond
 	// slowSnapshot is long enough that no slow full sync ends within a round.
@@ -247,7 +247,7 @@ func (s *cacheShard) advance(primary *proc.Node, replicas int) {
 	if primary.Do("SET", versionKey, s.version) == "OK" {
 		s.written = s.version
 	}
-	proc.Poll(valkeyPatience, func() bool { // WAIT covers only the writes of its own connection
+	proc.Poll(valkeyTimeout, func() bool { // WAIT covers only the writes of its own connection
 		return primary.Send(proc.Words("SET", "{b}probe", 1), proc.Words("WAIT", replicas, 1000))[1].Int >= int64(replicas)
 	})
 }
@@ -369,7 +369,7 @@ func (s *cacheShard) disturb(replica, primary *proc.Node, fault replicaFault, sl
 		primary.Do("DEL", "{b}missed")
 		replica.Signal(syscall.SIGCONT)
 	}
-	proc.Poll(valkeyPatience, func() bool { // a busy machine may have caused a failover meanwhile
+	proc.Poll(valkeyTimeout, func() bool { // a busy machine may have caused a failover meanwhile
 		syncing := slowSnapshots && (replica.Info("master_sync_in_progress") == "1" || primary.Info("rdb_bgsave_in_progress") == "1")
 		return syncs() > before && (syncing || replica.Info("master_link_status") == "up")
 	})
@@ -505,7 +505,7 @@ func TestCacheFailsOverWheneverValkeyDoes(t *testing.T) {
 			plan := drawCachePlan(seed)
 			t.Logf("%+v", plan)
 			var valkey []cacheOutcome
-			t.Run("valkey", func(t *testing.T) { valkey = playCache(t, program, valkeyPatience, plan, nil) })
+			t.Run("valkey", func(t *testing.T) { valkey = playCache(t, program, valkeyTimeout, plan, nil) })
 			if len(valkey) == 0 {
 				return
 			}

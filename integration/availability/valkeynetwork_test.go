@@ -112,7 +112,7 @@ func TestBadNetworkFailsOverWheneverValkeyDoes(t *testing.T) {
 			var theirs, ours bool
 			var both sync.WaitGroup
 			both.Go(func() {
-				t.Run("valkey", func(t *testing.T) { theirs = failsOverAfter(t, valkey, seed, valkeyPatience) })
+				t.Run("valkey", func(t *testing.T) { theirs = failsOverAfter(t, valkey, seed, valkeyTimeout) })
 			})
 			t.Run("sextant", func(t *testing.T) { ours = failsOverAfter(t, proc.Binary(), seed, proc.Patience) })
 			both.Wait()

@@ -113,7 +113,7 @@ func startBackup(c *cell) runningJob {
 	tool.Start()
 	cutBy := c.awaitSnapshot(tool.HasEnded)
 	return runningJob{
-		wait: func() { require.Zero(c.t, tool.Code(c.patience)) },
+		wait: func() { require.Zero(c.t, tool.Code(c.waitLimit)) },
 		check: func(before *dataset) {
 			files, err := filepath.Glob(filepath.Join(dir, "*.rdb"))
 			require.NoError(c.t, err)

@@ -239,7 +239,7 @@ func reconnect(c *cell) {
 			dialing.Go(func() {
 				for i := first; i < len(conns) && !c.t.Failed(); i += dialers {
 					var err error
-					if conns[i], err = client.Dial(c.t.Context(), c.primary.Addr(), client.Options{Timeout: c.patience, IOTimeout: c.patience}); !assert.NoError(c.t, err) {
+					if conns[i], err = client.Dial(c.t.Context(), c.primary.Addr(), client.Options{Timeout: c.waitLimit, IOTimeout: c.waitLimit}); !assert.NoError(c.t, err) {
 						return
 					}
 					replies, err := conns[i].Pipeline(handshake)

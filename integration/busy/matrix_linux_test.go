@@ -54,7 +54,7 @@ type scale struct {
 	linkRate   int           // of the slow link, per second
 	syncWrites int           // the most that a load writes during a full sync; more would get a replica of Redis disconnected too
 	clients    int           // of a reconnect storm
-	patience   time.Duration // limit of each wait
+	waitLimit  time.Duration // limit of each wait
 }
 
 var (
@@ -62,11 +62,11 @@ var (
 		data: 32 * mb, snapshotLimit: mb, publishQueue: mb,
 		directives: []string{"--snapshot-memory-limit", "1mb", "--cluster-link-sendbuf-limit", "1mb", "--cluster-node-timeout", "5000",
 			"--repl-diskless-sync-delay", "0"},
-		jobTime: 1500 * time.Millisecond, linkRate: 20 * mb, syncWrites: 8 * mb, clients: 300, patience: 2 * proc.Patience,
+		jobTime: 1500 * time.Millisecond, linkRate: 20 * mb, syncWrites: 8 * mb, clients: 300, waitLimit: 2 * proc.Patience,
 	}
 	fullSize = scale{
 		data: 2048 * mb, snapshotLimit: 256 * mb, publishQueue: 8 * mb,
-		syncDelay: 5 * time.Second, linkRate: 120 * mb, syncWrites: 60 * mb, clients: 8000, patience: 10 * proc.Patience,
+		syncDelay: 5 * time.Second, linkRate: 120 * mb, syncWrites: 60 * mb, clients: 8000, waitLimit: 10 * proc.Patience,
 	}
 )
 
@@ -287,6 +287,6 @@ func (w *writer) flush() {
 // followMove makes the target the owner, once it knows that it is.
 func (c *cell) followMove() {
 	conn := c.target.Dial()
-	assert.Eventually(c.t, func() bool { return errorOf(conn.Do("EXISTS", c.data.name(0))) == nil }, c.patience, time.Millisecond)
+	assert.Eventually(c.t, func() bool { return errorOf(conn.Do("EXISTS", c.data.name(0))) == nil }, c.waitLimit, time.Millisecond)
 	c.owner = c.target
 }

@@ -22,7 +22,7 @@ type node struct {
 
 func (c *cell) startNode(name, dir string, maxMemory int, directives ...string) *node {
 	n := proc.NewNode(c.t, slices.Concat([]string{"--maxmemory", strconv.Itoa(maxMemory)}, c.directives, directives)...).In(dir)
-	n.Patience = c.patience
+	n.Patience = c.waitLimit
 	return &node{Node: n.Start(), name: name, maxMemory: maxMemory}
 }
 

@@ -48,7 +48,7 @@ func (r *release) startInstall(t *testing.T, chart, values string) (wait func())
 	t.Cleanup(r.uninstall)
 	done := make(chan error, 1)
 	go func() {
-		_, err := r.api.run("helm", "install", r.name, chart, "--wait", "--timeout", patience.String(), "--set", values)
+		_, err := r.api.run("helm", "install", r.name, chart, "--wait", "--timeout", waitLimit.String(), "--set", values)
 		done <- err
 	}()
 	return func() {
@@ -87,8 +87,8 @@ func (r *release) dial(ctx context.Context, network, addr string) (net.Conn, err
 }
 
 func (r *release) upgrade(t *testing.T, values string) {
-	r.api.must(t, "helm", "upgrade", r.name, chart, "--reuse-values", "--wait", "--timeout", patience.String(), "--set", values)
-	r.api.must(t, "kubectl", "rollout", "status", "statefulset", r.name, "--timeout", patience.String())
+	r.api.must(t, "helm", "upgrade", r.name, chart, "--reuse-values", "--wait", "--timeout", waitLimit.String(), "--set", values)
+	r.api.must(t, "kubectl", "rollout", "status", "statefulset", r.name, "--timeout", waitLimit.String())
 	r.awaitHealthy(t)
 }
 
@@ -127,7 +127,7 @@ func (r *release) awaitHealthy(t *testing.T) (status members.ClusterStatus) {
 		args = append(args, "--tls", "--cacert=/tls/ca.crt", "--cert=/tls/tls.crt", "--key=/tls/tls.key")
 	}
 	var last string
-	healthy := proc.Poll(patience, func() bool {
+	healthy := proc.Poll(waitLimit, func() bool {
 		pods := r.pods(t)
 		if len(pods) != r.shards*(1+r.replicas) || slices.ContainsFunc(pods, func(p pod) bool { return !isReady(p) }) {
 			last = fmt.Sprintf("%+v", addresses(slices.DeleteFunc(pods, isReady))) + " are not ready, or the number of Pods is wrong"
@@ -298,7 +298,7 @@ func testWithVolumes(t *testing.T, s *standIn) {
 	r.scenario(t, "backup", func(t *testing.T) {
 		for _, job := range []string{"first", "second"} {
 			r.api.must(t, "kubectl", "create", "job", job, "--from=cronjob/"+r.name+"-backup")
-			r.api.must(t, "kubectl", "wait", "--for=condition=Complete", "job/"+job, "--timeout", patience.String())
+			r.api.must(t, "kubectl", "wait", "--for=condition=Complete", "job/"+job, "--timeout", waitLimit.String())
 		}
 		dir, err := r.claimDir("backups")
 		require.NoError(t, err)

@@ -53,7 +53,7 @@ func TestComposeServices(t *testing.T) {
 			server.Start()
 			t.Cleanup(func() {
 				server.Signal(syscall.SIGTERM)
-				require.Zero(t, server.Code(patience))
+				require.Zero(t, server.Code(waitLimit))
 			})
 			checks = append(checks, func() *exec.Cmd { return box.command(s.Healthcheck.Test[1:], env, nil) })
 		}

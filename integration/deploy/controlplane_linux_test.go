@@ -28,8 +28,8 @@ const (
 	namespace = "test" // created by testdata/cluster.yaml
 	corePath  = "/api/v1/namespaces/" + namespace
 
-	// patience limits a wait that spans several Pods, such as a rolling update.
-	patience = 5 * time.Minute
+	// waitLimit limits a wait that spans several Pods, such as a rolling update.
+	waitLimit = 5 * time.Minute
 )
 
 // controlPlane is etcd, the API server, the controller manager and the scheduler, on the loopback
@@ -56,12 +56,12 @@ clusters: [{name: test, cluster: {server: %q, certificate-authority: %q}}]
 users: [{name: admin, user: {token: %s}}]
 `, namespace, apiServer, ca, c.token), 0o600))
 
-	proc.Prepare(t, "etcd", "--data-dir", dir+"/etcd").Serve(patience, func() bool { return proc.Listens("127.0.0.1:2379") })
+	proc.Prepare(t, "etcd", "--data-dir", dir+"/etcd").Serve(waitLimit, func() bool { return proc.Listens("127.0.0.1:2379") })
 	proc.Prepare(t, "kube-apiserver", "--etcd-servers=http://127.0.0.1:2379", "--cert-dir="+dir, "--token-auth-file="+dir+"/tokens",
 		"--bind-address=127.0.0.1", "--advertise-address="+proc.IsolatedAddress, "--service-cluster-ip-range=10.96.0.0/16",
 		"--service-account-issuer=test", "--service-account-key-file="+key, "--service-account-signing-key-file="+key,
 		"--feature-gates=PodTopologyLabelsAdmission=true", "--disable-admission-plugins=TaintNodesByCondition",
-	).Serve(patience, func() bool {
+	).Serve(waitLimit, func() bool {
 		pem, _ := os.ReadFile(ca)
 		roots := x509.NewCertPool()
 		roots.AppendCertsFromPEM(pem)
@@ -85,7 +85,7 @@ users: [{name: admin, user: {token: %s}}]
 
 func await(t *testing.T, what string, done func() bool) {
 	t.Helper()
-	require.True(t, proc.Poll(patience, done), "timed out waiting until %s", what)
+	require.True(t, proc.Poll(waitLimit, done), "timed out waiting until %s", what)
 }
 
 // run runs kubectl or helm against the control plane.

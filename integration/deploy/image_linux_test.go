@@ -41,7 +41,7 @@ func uniqueName() string { return "sextant-test-" + strings.ToLower(rand.Text()[
 
 // try runs a shell script, and returns both of its outputs.
 func (e engine) try(script string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 4*patience) // the build may start with an empty cache
+	ctx, cancel := context.WithTimeout(context.Background(), 4*waitLimit) // the build may start with an empty cache
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "bash", "-eo", "pipefail", "-c", script)
 	cmd.Dir, cmd.WaitDelay = "../..", proc.Patience

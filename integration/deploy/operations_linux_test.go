@@ -122,8 +122,8 @@ func (r *release) upgradeRecreatesPods(t *testing.T) bool {
 func (r *release) keepUnreadyPods(t *testing.T) {
 	t.Cleanup(r.uninstall)
 	r.api.must(t, "helm", "install", r.name, chart, "--no-hooks", "--set", r.values("clusterDomain=wrong.invalid"))
-	r.api.must(t, "kubectl", "wait", "--for=create", "pod/"+r.name+"-0", "--timeout", patience.String())
-	r.api.must(t, "kubectl", "wait", "--for=jsonpath={.status.containerStatuses[0].state.running.startedAt}", "pod/"+r.name+"-0", "--timeout", patience.String())
+	r.api.must(t, "kubectl", "wait", "--for=create", "pod/"+r.name+"-0", "--timeout", waitLimit.String())
+	r.api.must(t, "kubectl", "wait", "--for=jsonpath={.status.containerStatuses[0].state.running.startedAt}", "pod/"+r.name+"-0", "--timeout", waitLimit.String())
 	require.False(t, isReady(r.pods(t)[0]))
 	assert.False(t, r.upgradeRecreatesPods(t))
 }
@@ -153,7 +153,7 @@ func (r *release) repairWrongInstall(t *testing.T) {
 	assert.Error(t, err)
 	assert.NotContains(t, string(advice), "cluster fix")
 
-	r.api.must(t, "helm", "upgrade", r.name, chart, "--wait", "--timeout", patience.String(), "--set", r.values())
+	r.api.must(t, "helm", "upgrade", r.name, chart, "--wait", "--timeout", waitLimit.String(), "--set", r.values())
 	r.connect(t)
 	r.underLoad(t, "a later upgrade keeps the Pods", func(t *testing.T) {
 		before := addresses(r.pods(t))
@@ -296,7 +296,7 @@ func (r *release) undoScaleOut(t *testing.T) {
 	r.install(t, r.values())
 	r.scenario(t, "scale out", func(t *testing.T) { r.scale(t, 4) })
 	r.underLoad(t, "helm rollback", func(t *testing.T) {
-		r.api.must(t, "helm", "rollback", r.name, "--wait", "--timeout", patience.String())
+		r.api.must(t, "helm", "rollback", r.name, "--wait", "--timeout", waitLimit.String())
 		r.shards = 3
 		r.awaitSettled(t)
 	})
@@ -347,7 +347,7 @@ func (r *release) sync(t *testing.T) {
 		require.NoError(t, os.WriteFile(file, []byte(objects), 0o600))
 		r.api.must(t, "kubectl", "apply", "--filename", file)
 		if phase != 1 {
-			r.api.must(t, "kubectl", "wait", "--for=condition=Complete", "--timeout", patience.String(), "--filename", file)
+			r.api.must(t, "kubectl", "wait", "--for=condition=Complete", "--timeout", waitLimit.String(), "--filename", file)
 			r.api.must(t, "kubectl", "delete", "--filename", file)
 		}
 	}
@@ -414,7 +414,7 @@ func (r *release) formWithSlowDisk(t *testing.T) {
 		r.awaitSettled(t)
 		r.assertZonesDiffer(t)
 	})
-	r.api.must(t, "helm", "upgrade", r.name, chart, "--reuse-values", "--wait", "--timeout", patience.String(), "--set", "spares=1")
+	r.api.must(t, "helm", "upgrade", r.name, chart, "--reuse-values", "--wait", "--timeout", waitLimit.String(), "--set", "spares=1")
 	require.Len(t, r.pods(t), 7)
 	assert.Equal(t, "1", r.clusterInfo(r.pods(t)[6], "cluster_shape_spares"))
 }
@@ -441,7 +441,7 @@ func (r *release) drainNodes(t *testing.T) {
 	})
 	r.underLoad(t, "three Nodes in turn", func(t *testing.T) {
 		for _, node := range []string{"node-a", "node-b", "node-c"} {
-			r.api.must(t, "kubectl", "drain", node, "--delete-emptydir-data", "--timeout", patience.String(), "--pod-selector=app.kubernetes.io/instance="+r.name)
+			r.api.must(t, "kubectl", "drain", node, "--delete-emptydir-data", "--timeout", waitLimit.String(), "--pod-selector=app.kubernetes.io/instance="+r.name)
 			r.api.must(t, "kubectl", "uncordon", node)
 		}
 		r.repairPlacement(t)

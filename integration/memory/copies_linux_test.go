@@ -51,10 +51,10 @@ func writePages(n *proc.Node) {
 }
 
 // runTool runs a subcommand of sextant cluster, which must succeed.
-func runTool(t *testing.T, patience time.Duration, args ...string) {
+func runTool(t *testing.T, timeout time.Duration, args ...string) {
 	p := proc.Prepare(t, append([]string{proc.Binary(), "cluster"}, args...)...)
 	p.Start()
-	require.Zero(t, p.Code(patience), args[0])
+	require.Zero(t, p.Code(timeout), args[0])
 }
 
 func TestCopiesOfCompressedDataAreNoLarger(t *testing.T) {
@@ -63,8 +63,8 @@ func TestCopiesOfCompressedDataAreNoLarger(t *testing.T) {
 	nodes := c.StartNodes(3)
 	c.Create(0)
 	first, second := nodes[0], nodes[1]
-	const patience = 10 * proc.Patience // the soak moves a gigabyte in each step
-	first.Patience, second.Patience = patience, patience
+	const timeout = 10 * proc.Patience // the soak moves a gigabyte in each step
+	first.Patience, second.Patience = timeout, timeout
 	writePages(first)
 	size := func(n *proc.Node) int { return n.Number("used_memory_dataset") + n.Number("mem_compression") }
 	original, digest := size(first), first.Must("DEBUG", "DIGEST")
@@ -81,17 +81,17 @@ func TestCopiesOfCompressedDataAreNoLarger(t *testing.T) {
 	check("restart", first)
 
 	backup := filepath.Join(t.TempDir(), "backup")
-	runTool(t, patience, "backup", first.Addr(), backup)
+	runTool(t, timeout, "backup", first.Addr(), backup)
 	first.Must("FLUSHALL", "SYNC")
 	first.AwaitInfo("compression_dictionaries", "0")
-	runTool(t, patience, "restore", first.Addr(), backup, "--yes")
+	runTool(t, timeout, "restore", first.Addr(), backup, "--yes")
 	check("restore", first)
 
-	runTool(t, patience, "reshard", first.Addr(), "--from", first.ID, "--to", second.ID, "--slots", "1", "--yes")
+	runTool(t, timeout, "reshard", first.Addr(), "--from", first.ID, "--to", second.ID, "--slots", "1", "--yes")
 	check("slot move", second)
 
 	replica := c.Join(c.NewNode().Start(), second)
-	replica.Patience = patience
+	replica.Patience = timeout
 	replica.MustRetry("CLUSTER", "REPLICATE", second.ID)
 	replica.AwaitInfo("master_link_status", "up")
 	replica.AwaitCaughtUp(second)

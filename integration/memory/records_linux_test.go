@@ -46,8 +46,8 @@ func TestMixedRecordsFitInEveryCopy(t *testing.T) {
 	nodes := c.StartNodes(3)
 	c.Create(0)
 	first, second := nodes[0], nodes[1]
-	const patience, batch, moveBufferBytes = 10 * proc.Patience, 100, 4 << 20
-	first.Patience, second.Patience = patience, patience
+	const timeout, batch, moveBufferBytes = 10 * proc.Patience, 100, 4 << 20
+	first.Patience, second.Patience = timeout, timeout
 	writeAll := func(commands func(id int) [][]string) {
 		for from := 0; from < records; from += batch {
 			var writes [][]string
@@ -92,15 +92,15 @@ func TestMixedRecordsFitInEveryCopy(t *testing.T) {
 	check("restart", first)
 
 	backup := filepath.Join(t.TempDir(), "backup")
-	runTool(t, patience, "backup", first.Addr(), backup)
-	runTool(t, patience, "restore", first.Addr(), backup, "--yes", "--flush", "--no-undo")
+	runTool(t, timeout, "backup", first.Addr(), backup)
+	runTool(t, timeout, "restore", first.Addr(), backup, "--yes", "--flush", "--no-undo")
 	check("restore", first)
 
-	runTool(t, patience, "reshard", first.Addr(), "--from", first.ID, "--to", second.ID, "--slots", "1", "--yes")
+	runTool(t, timeout, "reshard", first.Addr(), "--from", first.ID, "--to", second.ID, "--slots", "1", "--yes")
 	check("slot move", second)
 
 	replica := c.Join(c.NewNode("--maxmemory", limit).Start(), second)
-	replica.Patience = patience
+	replica.Patience = timeout
 	replica.MustRetry("CLUSTER", "REPLICATE", second.ID)
 	replica.AwaitInfo("master_link_status", "up")
 	replica.AwaitCaughtUp(second)

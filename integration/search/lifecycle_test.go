@@ -183,12 +183,12 @@ func TestLifecycle(t *testing.T) {
 	t.Parallel()
 	docs := newCorpus(int(*percent*1000), int(*percent*5000))
 	c := proc.NewCluster(t, "--save", "86400 1", "--cluster-node-timeout", "5000", "--repl-diskless-sync-delay", "0")
-	patience := proc.Patience + time.Duration(*percent)*20*time.Second
+	timeout := proc.Patience + time.Duration(*percent)*20*time.Second
 	port := proc.FreePort(t)
 	first, target, entry := c.NewNode(), c.NewNode(), c.NewNode("--cluster-endpoint-port", fmt.Sprint(port))
 	endpoint := proc.NewNodeAt(t, port)
 	for _, n := range []*proc.Node{first, target, entry, endpoint} {
-		n.Patience = patience
+		n.Patience = timeout
 	}
 	c.Start(c.Nodes...)
 	first.Must("CLUSTER", "ADDSLOTSRANGE", 0, shardSlots-1)
@@ -263,7 +263,7 @@ func TestLifecycle(t *testing.T) {
 	var second *proc.Node
 	step("Full sync", func() {
 		second = c.NewNode()
-		second.Patience = patience
+		second.Patience = timeout
 		c.Join(second.Start(), entry)
 	}, func() []*proc.Node { return []*proc.Node{c.Replicate(second, first)} })
 
@@ -278,7 +278,7 @@ func TestLifecycle(t *testing.T) {
 		awaitIndexes(first)
 		c.AwaitHealthy(entry)
 	}, func() []*proc.Node {
-		limit, cancel := context.WithTimeout(ctx, patience) // c.Tool allows too little time for the full size
+		limit, cancel := context.WithTimeout(ctx, timeout) // c.Tool allows too little time for the full size
 		defer cancel()
 		out, err := exec.CommandContext(limit, proc.Binary(), "cluster", "reshard", entry.Addr(),
 			"--from", second.ID, "--to", target.ID, "--slots", fmt.Sprint(shardSlots/2), "--yes").CombinedOutput()

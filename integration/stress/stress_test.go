@@ -28,7 +28,7 @@ var (
 	firstSeed = flag.Uint64("stress.seed", 21, "the first seed; the default seeds draw every option of a deployment")
 	seedCount = flag.Uint64("stress.seeds", 6, "the number of seeds")
 	roundTime = flag.Duration("stress.round", 1200*time.Millisecond, "the least duration of the load in each round")
-	patience  = flag.Duration("stress.patience", proc.Patience, "the longest wait for a reply or a state")
+	waitLimit = flag.Duration("stress.patience", proc.Patience, "the longest wait for a reply or a state")
 
 	starvationTime = flag.Duration("stress.starvation", 10*time.Second, "the time in which each probe needs replies, far above any command")
 )
@@ -91,7 +91,7 @@ type run struct {
 
 func newRun(t *testing.T, s setup, random *rand.Rand) *run {
 	t.Logf("%+v", s)
-	r := &run{deployment: deploy(t, s), t: t, random: random, replyTimeout: *patience, stateTimeout: *patience}
+	r := &run{deployment: deploy(t, s), t: t, random: random, replyTimeout: *waitLimit, stateTimeout: *waitLimit}
 	r.ctx, r.fail = context.WithCancelCause(t.Context())
 	for _, n := range r.processes() {
 		go r.watchExit(n)

@@ -45,7 +45,7 @@ type archived struct {
 	*world
 	bucket    *proc.Road
 	archivers []*proc.Process
-	patience  time.Duration // for a step that depends on the size of the data
+	waitLimit time.Duration // for a step that depends on the size of the data
 }
 
 // TestArchive restores random times of a bank into two and five shards. An odd seed draws only faults that must need no new base.
@@ -67,12 +67,12 @@ func playArchive(t *testing.T, r *rand.Rand, anyFault bool) {
 	if anyFault {
 		s.disk, s.proxied, s.timeout = aofAlways, r.IntN(2) == 0, 2*time.Second // with another disk setting, the source itself may tear a transfer
 	}
-	a := &archived{bucket: proc.NewRoad(t, s3test.NewServer(t).Addr), patience: proc.Patience + time.Duration(*archiveMegabytes)*time.Second/2}
+	a := &archived{bucket: proc.NewRoad(t, s3test.NewServer(t).Addr), waitLimit: proc.Patience + time.Duration(*archiveMegabytes)*time.Second/2}
 	a.world = newWorld(t, s)
 	b, fillers := a.startBank(), *archiveMegabytes*fillersPerMiB
 	a.fill(0, fillers/2)
 	a.startArchiver()
-	a.within(a.patience, "the first base is saved", func() bool { return strings.Contains(a.archivers[0].Out.String(), "saved the base") })
+	a.within(a.waitLimit, "the first base is saved", func() bool { return strings.Contains(a.archivers[0].Out.String(), "saved the base") })
 	for round := range *archiveRounds {
 		if anyFault {
 			playRound(a.world, r)
@@ -89,7 +89,7 @@ func playArchive(t *testing.T, r *rand.Rand, anyFault bool) {
 	a.traffic.running.Lock()
 	defer a.traffic.running.Unlock()
 	end := time.Now()
-	a.within(a.patience, "a last write is archived", func() bool { // without writes, the log advances only every ten seconds
+	a.within(a.waitLimit, "a last write is archived", func() bool { // without writes, the log advances only every ten seconds
 		a.read(a.nodes[0].entry, "SET", "end", "1")
 		return time.Since(end) > 500*time.Millisecond
 	})
@@ -142,7 +142,7 @@ func (a *archived) playToleratedFaults(r *rand.Rand, round int) {
 	}
 	a.replaceArchivers()
 	a.startArchiver()
-	a.within(a.patience, victim.name+" returns", func() bool { return victim.Info("master_link_status") == "up" })
+	a.within(a.waitLimit, victim.name+" returns", func() bool { return victim.Info("master_link_status") == "up" })
 	a.awaitHealth()
 	reshard(a.world, r)
 	a.command(a.groups[r.IntN(a.shards)][1], "CLUSTER", "FAILOVER")
@@ -179,7 +179,7 @@ func (a *archived) replaceArchivers() {
 // awaitTimeline waits until a time can be restored.
 func (a *archived) awaitTimeline(at time.Time) *archive.Timeline {
 	var info backup.BackupInfo
-	a.within(a.patience, "the archive reaches "+clock(at), func() bool {
+	a.within(a.waitLimit, "the archive reaches "+clock(at), func() bool {
 		if lag, err := strconv.Atoi(a.awaitPrimary(a.lanes[0]).Info("archive_lag_ms")); err != nil || int64(lag) > time.Since(at).Milliseconds() {
 			return false
 		}
@@ -192,7 +192,7 @@ func (a *archived) awaitTimeline(at time.Time) *archive.Timeline {
 // runTool returns the last line of the output.
 func (a *archived) runTool(args ...string) string {
 	p := a.startTool(args...)
-	require.Zero(a.t, p.Code(a.patience), "%s", p.Out)
+	require.Zero(a.t, p.Code(a.waitLimit), "%s", p.Out)
 	result := proc.Tail(strings.TrimSpace(p.Out.String()), 1)
 	a.log(fmt.Sprintf("%s used %d MiB: %s", args[0], p.PeakMemory()>>20, result))
 	require.Less(a.t, p.PeakMemory(), toolMemory)

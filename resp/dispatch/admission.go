@@ -13,9 +13,9 @@ import (
 
 // Admission is the part of the gates that depends on the node's role and health. The zero value is a healthy primary.
 type Admission struct {
-	Loading, LoadingAside bool // GateLoading and GateAside
-	// LoadPatience is how long commands wait after the start of a load before they are refused.
-	LoadPatience time.Duration
+	Loading, LoadingInBackground bool // GateLoading and GateAside
+	// LoadTimeout is how long commands wait after the start of a load before they are refused.
+	LoadTimeout time.Duration
 	// Replica hides expired keys instead of deleting them. Unless ReadOnly is set, keys whose expiry
 	// time a client of this node has set are still deleted.
 	Replica     bool
@@ -45,7 +45,7 @@ func (d *Dispatcher) SetAdmission(a Admission) {
 		gate Gate
 		on   bool
 	}{
-		{GateLoading, a.Loading}, {GateAside, a.LoadingAside}, {Gate(store.ViewReplica) << gate.ViewShift, a.Replica},
+		{GateLoading, a.Loading}, {GateAside, a.LoadingInBackground}, {Gate(store.ViewReplica) << gate.ViewShift, a.Replica},
 		{GateReadOnly, a.ReadOnly}, {GatePromoting, a.Promoting}, {GateStale, a.Stale}, {GateReplicas, a.FewReplicas},
 		{GateDisk, a.Misconf != ""}, {GateRedirect, a.Redirect != ""}, {gate.Standby, a.Standby},
 	} {
@@ -60,7 +60,7 @@ func (d *Dispatcher) SetAdmission(a Admission) {
 		d.gates.SetPrimary(a.Redirect)
 	}
 	d.housekeeping.TrackOwnExpiry(a.Replica && !a.ReadOnly)
-	d.barrier.SwapGates(admissionGates, closed, a.Holds, a.LoadPatience)
+	d.barrier.SwapGates(admissionGates, closed, a.Holds, a.LoadTimeout)
 }
 
 // SetProtectedMode applies protected-mode.

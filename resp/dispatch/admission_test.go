@@ -60,7 +60,7 @@ func TestWaitingWritesGetTheNextAdmission(t *testing.T) {
 		waiting, next dispatch.Admission
 		want          string
 	}{
-		{dispatch.Admission{Loading: true, LoadPatience: time.Hour}, replica, "-" + string(resp.ErrReadOnly)},
+		{dispatch.Admission{Loading: true, LoadTimeout: time.Hour}, replica, "-" + string(resp.ErrReadOnly)},
 		{dispatch.Admission{Holds: dispatch.HoldFailover}, replica, "-" + string(resp.ErrReadOnly)},
 		{dispatch.Admission{Replica: true, ReadOnly: true, Promoting: true}, dispatch.Admission{}, "+OK"},
 		{dispatch.Admission{Replica: true, Promoting: true}, dispatch.Admission{}, "+OK"},

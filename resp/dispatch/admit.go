@@ -35,7 +35,7 @@ const (
 	// GateBusy: a script runs over its time; only entries with AllowBusy run.
 	GateBusy = gate.Busy
 	// GateAside: a full sync is being loaded beside the data; entries with NoAsyncLoading do not run.
-	GateAside = gate.Aside
+	GateAside = gate.BackgroundLoad
 	// GateRedirect: a standalone replica, which sends clients that can go there to its primary.
 	GateRedirect = gate.Redirect
 	// GateMoving: keys are being handed to another node, and writes to them wait; see HoldKeys.

@@ -59,7 +59,7 @@ func TestPostponedCommandsKeepTheirOrder(t *testing.T) {
 		readsPass  bool
 		begin, end func(D)
 	}{
-		{"load", false, admit(dispatch.Admission{Loading: true, LoadPatience: time.Hour}), admit(dispatch.Admission{})},
+		{"load", false, admit(dispatch.Admission{Loading: true, LoadTimeout: time.Hour}), admit(dispatch.Admission{})},
 		{"pause all", false, func(d D) { d.Pause(dispatch.PauseAll, 1e6) }, D.Unpause},
 		{"pause writes", true, func(d D) { d.Pause(dispatch.PauseWrites, 1e6) }, D.Unpause},
 		{"handover", true, admit(dispatch.Admission{Holds: dispatch.HoldHandover}), admit(dispatch.Admission{})},

@@ -21,7 +21,7 @@ func TestCallsWaitForAShortLoad(t *testing.T) {
 		t.Helper()
 		require.Eventually(t, func() bool { return r.d.Stats.Blocked.Load() == n }, time.Minute, time.Millisecond)
 	}
-	r.d.SetAdmission(dispatch.Admission{Loading: true, LoadPatience: time.Hour})
+	r.d.SetAdmission(dispatch.Admission{Loading: true, LoadTimeout: time.Hour})
 	a.send("GET k", "GET k")
 	b.send("MULTI")
 	gone.send("GET k")
@@ -33,8 +33,8 @@ func TestCallsWaitForAShortLoad(t *testing.T) {
 	b.want("+OK")
 	waiting(0)
 
-	r.d.SetAdmission(dispatch.Admission{Loading: true, LoadPatience: 10 * time.Millisecond})
-	r.d.SetAdmission(dispatch.Admission{Loading: true, LoadPatience: time.Hour}) // the same load
+	r.d.SetAdmission(dispatch.Admission{Loading: true, LoadTimeout: 10 * time.Millisecond})
+	r.d.SetAdmission(dispatch.Admission{Loading: true, LoadTimeout: time.Hour}) // the same load
 	a.send("GET k").want("-" + string(resp.ErrLoading))
 	b.send("DISCARD").want("+OK")
 	r.d.SetAdmission(dispatch.Admission{})
@@ -44,7 +44,7 @@ func TestCallsWaitForAShortLoad(t *testing.T) {
 func TestPostponedLoginLiftsTheLimitsOfAnUnauthenticatedClient(t *testing.T) {
 	r := newRig(t, nil, nil)
 	r.acl.RequirePass("secret")
-	r.d.SetAdmission(dispatch.Admission{Loading: true, LoadPatience: time.Hour})
+	r.d.SetAdmission(dispatch.Admission{Loading: true, LoadTimeout: time.Hour})
 	c := r.dial().send("LOGIN")
 	require.Eventually(t, func() bool { return r.d.Stats.Blocked.Load() == 1 }, time.Minute, time.Millisecond)
 	r.d.SetAdmission(dispatch.Admission{})
@@ -58,12 +58,12 @@ func TestPostponedLoginLiftsTheLimitsOfAnUnauthenticatedClient(t *testing.T) {
 func TestOldDataIsReadWithoutWaiting(t *testing.T) {
 	r := newRig(t, nil, nil)
 	a, b := r.dial(), r.dial()
-	r.d.SetAdmission(dispatch.Admission{LoadingAside: true, LoadPatience: time.Hour})
+	r.d.SetAdmission(dispatch.Admission{LoadingInBackground: true, LoadTimeout: time.Hour})
 	a.send("SET k v", "GET k").want("+OK", "$1", "v")
 	b.send("TURN")
 	require.Eventually(t, func() bool { return r.d.Stats.Blocked.Load() == 1 }, time.Minute, time.Millisecond)
 	r.d.SetAdmission(dispatch.Admission{})
 	b.want("+OK")
-	r.d.SetAdmission(dispatch.Admission{LoadingAside: true})
+	r.d.SetAdmission(dispatch.Admission{LoadingInBackground: true})
 	b.send("TURN").want("-" + string(resp.ErrLoading))
 }

@@ -12,19 +12,19 @@ import (
 
 // A request with many arguments blocks its loop for about the time that it would take to run, because each attempt must parse it again.
 const (
-	wideArguments       = 1000
-	patiencePerArgument = 300 * time.Nanosecond
+	wideArguments          = 1000
+	lockTimeoutPerArgument = 300 * time.Nanosecond
 )
 
-func patienceOf(w *worker) time.Duration {
+func lockTimeoutOf(w *worker) time.Duration {
 	if len(w.argv) < wideArguments || w.within { // the script on its own loop cannot release a stripe meanwhile
 		return 0
 	}
-	return time.Duration(len(w.argv)) * patiencePerArgument
+	return time.Duration(len(w.argv)) * lockTimeoutPerArgument
 }
 
 // lock begins the Txn over the stripes that the call needs. It returns false, with nothing locked, if that would take more than some
-// microseconds beyond patienceOf. The caller must then call lockFailed.
+// microseconds beyond lockTimeoutOf. The caller must then call lockFailed.
 func (w *worker) lock(flags command.Flags) bool {
 	c, whole := w.client, flags&command.WholeDB != 0
 	excludable := whole || len(w.slots) > 0
@@ -45,7 +45,7 @@ func (w *worker) lock(flags command.Flags) bool {
 		if locked {
 			break
 		}
-		locked = w.waits.requests.Retry(&w.txn, cmp.Or(c.arrival, w.waits.arrivals+1), patienceOf(w))
+		locked = w.waits.requests.Retry(&w.txn, cmp.Or(c.arrival, w.waits.arrivals+1), lockTimeoutOf(w))
 		if !locked {
 			if whole { // overlapping scripts never leave all stripes free, and reserving them would stop other commands too
 				w.token.PauseScripts()

@@ -16,24 +16,24 @@ const errLoginsSuspended resp.Error = "LOADING This node has not yet received th
 
 // logins is the state of a suspension. Guarded by Dispatcher.mu.
 type logins struct {
-	patience *time.Timer // nil: new connections do not wait
-	waiting  []*client
+	waitTimer *time.Timer // nil: new connections do not wait
+	waiting   []*client
 }
 
-// SuspendLogins makes new connections wait for up to patience, and then refuses their logins. exempt selects the users that may
+// SuspendLogins makes new connections wait for up to waitTimer, and then refuses their logins. exempt selects the users that may
 // still log in on the ordinary port. Sessions that have logged in are not affected.
-func (d *Dispatcher) SuspendLogins(patience time.Duration, exempt func(*acl.User) bool) {
+func (d *Dispatcher) SuspendLogins(timeout time.Duration, exempt func(*acl.User) bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	var t *time.Timer
-	t = time.AfterFunc(patience, func() {
+	t = time.AfterFunc(timeout, func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		if d.mu.logins.patience == t {
+		if d.mu.logins.waitTimer == t {
 			d.releaseLoginsLocked()
 		}
 	})
-	d.mu.logins.patience = t
+	d.mu.logins.waitTimer = t
 	d.loginExempt.Store(&exempt)
 }
 
@@ -47,8 +47,8 @@ func (d *Dispatcher) ResumeLogins() {
 
 func (d *Dispatcher) releaseLoginsLocked() {
 	l := &d.mu.logins
-	if l.patience != nil {
-		l.patience.Stop()
+	if l.waitTimer != nil {
+		l.waitTimer.Stop()
 	}
 	for _, c := range l.waiting {
 		c.conn.Do(func() {
@@ -62,7 +62,7 @@ func (d *Dispatcher) releaseLoginsLocked() {
 // awaitLoginsLocked pauses a new connection, and reports whether it did. REQUIRES: d.mu.
 func (d *Dispatcher) awaitLoginsLocked(c *client) bool {
 	l := &d.mu.logins
-	if l.patience == nil {
+	if l.waitTimer == nil {
 		return false
 	}
 	c.conn.SetUnauthenticated(true)

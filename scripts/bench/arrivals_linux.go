@@ -142,14 +142,14 @@ func (p *pools) play(arrivals []arrival, length time.Duration) {
 			p.collect(a.due - time.Since(began))
 		}
 		for len(p.idle[a.shard]) == 0 {
-			p.collect(patience)
+			p.collect(waitLimit)
 		}
 		c := p.idle[a.shard][0]
 		p.idle[a.shard], p.busy, c.pendingReplies = p.idle[a.shard][1:], append(p.busy, c), a.replies
 		must(c.file.Write(a.text))
 	}
 	for len(p.busy) > 0 {
-		p.collect(patience)
+		p.collect(waitLimit)
 	}
 	time.Sleep(length - time.Since(began))
 }
@@ -165,7 +165,7 @@ func (p *pools) collect(timeout time.Duration) {
 		return
 	}
 	check(err)
-	if ready == 0 && timeout == patience {
+	if ready == 0 && timeout == waitLimit {
 		log.Fatal("a node did not reply")
 	}
 	for i, c := range p.busy {

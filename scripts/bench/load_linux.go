@@ -66,12 +66,12 @@ func (l *load) dial() *conn {
 	if l.tls {
 		port += secondPort
 	}
-	c := must(net.DialTimeout("tcp", "127.0.0.1:"+strconv.Itoa(port), patience))
+	c := must(net.DialTimeout("tcp", "127.0.0.1:"+strconv.Itoa(port), waitLimit))
 	check(c.(*net.TCPConn).SetLinger(0))
 	if l.tls {
 		c = tls.Client(c, &tls.Config{InsecureSkipVerify: true}) // a throwaway certificate on loopback
 	}
-	check(c.SetDeadline(time.Now().Add(10 * patience)))
+	check(c.SetDeadline(time.Now().Add(10 * waitLimit)))
 	size := 64 << 10
 	if l.reconnect {
 		size = 4 << 10

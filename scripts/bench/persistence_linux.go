@@ -60,7 +60,7 @@ func (b *bench) persistence() string {
 		s.do("BGSAVE")
 		during := must(l.run(func(t sample) bool { // polling for the file disturbs the server less than polling INFO
 			_, err := os.Stat(dump(s))
-			if t.elapsed > patience {
+			if t.elapsed > waitLimit {
 				log.Fatalf("%s did not finish BGSAVE", s.name)
 			}
 			return err == nil

@@ -35,7 +35,7 @@ func (b *bench) queries() string {
 
 // addQueried stores the same series and documents for each subject, and waits until they are indexed.
 func addQueried(s subject) {
-	c := must(client.Dial(context.Background(), fmt.Sprint("127.0.0.1:", s.port), client.Options{IOTimeout: patience}))
+	c := must(client.Dial(context.Background(), fmt.Sprint("127.0.0.1:", s.port), client.Options{IOTimeout: waitLimit}))
 	defer c.Close()
 	do := func(argv ...string) { check(must(c.Do(argv...)).Err()) }
 	do("FT.CREATE", "docs", "PREFIX", "1", "doc:", "SCHEMA", "tenant", "TAG", "v", "VECTOR", "FLAT", "6",

@@ -215,7 +215,7 @@ func (b *bench) bullMQ() string {
 }
 
 func runNode(args ...string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 	defer cancel()
 	node := exec.CommandContext(ctx, "node", args...)
 	node.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

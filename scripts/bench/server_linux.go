@@ -20,8 +20,8 @@ import (
 	"github.com/sextantdb/sextant/resp/client"
 )
 
-// patience bounds every wait for a server.
-const patience = 2 * time.Minute
+// waitLimit bounds every wait for a server.
+const waitLimit = 2 * time.Minute
 
 // program is a server binary with the flags of all its instances.
 type program struct {
@@ -97,7 +97,7 @@ func (s *server) stop(signal syscall.Signal) {
 	_ = s.process.Process.Signal(signal) // it may have exited
 	select {
 	case <-s.exited:
-	case <-time.After(patience):
+	case <-time.After(waitLimit):
 		log.Fatalf("%s did not stop", s.name)
 	}
 	if s.control != nil {
@@ -126,7 +126,7 @@ func (r refusal) Error() string { return string(r) }
 
 func (s *server) try(argv ...string) (reply resp.Value, err error) {
 	if s.control == nil {
-		s.control, err = client.Dial(context.Background(), filepath.Join(s.dir, "sock"), client.Options{Network: "unix", IOTimeout: patience})
+		s.control, err = client.Dial(context.Background(), filepath.Join(s.dir, "sock"), client.Options{Network: "unix", IOTimeout: waitLimit})
 		if err != nil {
 			return reply, err
 		}
@@ -155,7 +155,7 @@ func (s *server) await(text string, argv ...string) {
 
 // waitFor polls, because another process has no signal to wait on.
 func (s *server) waitFor(what string, done func() bool) {
-	for deadline := time.After(patience); !done(); {
+	for deadline := time.After(waitLimit); !done(); {
 		select {
 		case <-time.After(10 * time.Millisecond):
 			continue

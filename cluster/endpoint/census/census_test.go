@@ -60,7 +60,7 @@ func TestCountsPrecedeTheConfirmationAndFollowTheConnection(t *testing.T) {
 		require.EqualValues(t, len(names), b.Len())
 
 		conn.hung.Store(true)
-		require.InDelta(t, patience, subscribe(channel.Pattern, []byte("1*")), float64(tick))
+		require.InDelta(t, waitLimit, subscribe(channel.Pattern, []byte("1*")), float64(tick))
 		require.Zero(t, subscribe(channel.Channel, names[1]), "only one subscription waits for a hung peer")
 		a.Release(channel.Channel, names[2:])
 		conn.hung.Store(false)
@@ -112,7 +112,7 @@ func TestCountsAreSentOnlyWhileTheyAreNeeded(t *testing.T) {
 
 		conn.hung.Store(true)
 		require.Zero(t, elapsed(func() { b.Remote([]byte("news"), false) }))
-		require.Equal(t, patience, elapsed(prepare))
+		require.Equal(t, waitLimit, elapsed(prepare))
 		require.Zero(t, elapsed(prepare), "only one call waits for a hung peer")
 		conn.hung.Store(false)
 		time.Sleep(2 * tick)

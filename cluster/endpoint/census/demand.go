@@ -58,7 +58,7 @@ func (c *Census) Prepare(serves func(slot.Slot) bool) {
 	c.fetch(set)
 }
 
-// fetch returns when the tables have the topics. It waits for a silent node only once, for patience.
+// fetch returns when the tables have the topics. It waits for a silent node only once, for waitLimit.
 func (c *Census) fetch(set topics) {
 	for c.use(set); ; {
 		requests, wait := map[bus.NodeID]uint64{}, time.Duration(0)
@@ -67,10 +67,10 @@ func (c *Census) fetch(set topics) {
 			if t.omitted&set == 0 {
 				continue
 			}
-			if t.asked.IsZero() || t.askedFor&set != set && time.Since(t.asked) < patience {
+			if t.asked.IsZero() || t.askedFor&set != set && time.Since(t.asked) < waitLimit {
 				requests[id], t.asked, t.askedFor = t.serial, time.Now(), t.askedFor|set
 			}
-			wait = max(wait, patience-time.Since(t.asked))
+			wait = max(wait, waitLimit-time.Since(t.asked))
 		}
 		filled := c.remote.filled
 		c.remote.Unlock()

@@ -14,8 +14,8 @@ const (
 	tick = 250 * time.Millisecond
 	// idleTick replaces tick while no node has had a subscriber.
 	idleTick = time.Second
-	// patience is how long a subscription waits for a peer. Later ones do not wait for that peer until it has caught up.
-	patience = 500 * time.Millisecond
+	// waitLimit is how long a subscription waits for a peer. Later ones do not wait for that peer until it has caught up.
+	waitLimit = 500 * time.Millisecond
 	// restartAfter is how long an update may be unanswered before all counts are sent again.
 	restartAfter = 3 * time.Second
 	// updateBytes is the size at which an update is full. A longer pattern is not counted on other nodes.
@@ -229,7 +229,7 @@ func (s *sender) step(now time.Time) {
 	s.waiters = slices.DeleteFunc(s.waiters, func(w waiter) bool {
 		for _, p := range s.peers {
 			if p.knows < w.round && !p.overdue {
-				p.overdue = now.Sub(w.since) >= patience
+				p.overdue = now.Sub(w.since) >= waitLimit
 				if !p.overdue {
 					return false
 				}

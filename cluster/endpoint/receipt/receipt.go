@@ -15,8 +15,8 @@ import (
 	"github.com/sextantdb/sextant/bus"
 )
 
-// patience is how long AwaitDelivery waits for a node. It does not wait for that node again until the node has replied.
-const patience = time.Second
+// waitLimit is how long AwaitDelivery waits for a node. It does not wait for that node again until the node has replied.
+const waitLimit = time.Second
 
 // Links are the pub/sub connections. No method blocks.
 type Links interface {
@@ -151,7 +151,7 @@ func (l *Ledger) AwaitDelivery(ready func()) {
 		ready()
 		return
 	}
-	timer = time.AfterFunc(patience, func() {
+	timer = time.AfterFunc(waitLimit, func() {
 		l.out.Lock()
 		defer l.out.Unlock()
 		for o := range pending {

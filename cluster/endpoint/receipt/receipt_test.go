@@ -125,7 +125,7 @@ func TestAwaitDelivery(t *testing.T) {
 		require.Zero(t, await())
 		p.deliver()
 		require.EqualValues(t, 1, await(), "the second call waits")
-		time.Sleep(2 * patience)
+		time.Sleep(2 * waitLimit)
 		require.EqualValues(t, 3, await(), "only one call waits for a hung node")
 		p.deliver()
 		require.EqualValues(t, 3, await(), "the node has replied")

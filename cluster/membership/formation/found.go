@@ -18,14 +18,14 @@ import (
 // they compute the same placement. If they do not, the cluster machine resolves the conflicting claims.
 const settleTime = 400 * core.Millisecond
 
-const strayAdvice = "Restore the cluster-config-file of the node with keys, or restart it with an empty directory to discard them. " +
+const unclaimedKeysAdvice = "Restore the cluster-config-file of the node with keys, or restart it with an empty directory to discard them. " +
 	"To found a cluster on its keys, give it all slots with sextant cluster fix, and send it CLUSTER MEET for each seed."
 
 // holdKeys is the step of a node that has keys and knows of no voters. The node may be a member that has lost its state file, so it
 // founds a cluster only with seeds that an operator has joined to it.
 func holdKeys(s *step) Status {
 	st := status(Waiting, "this node has keys, but belongs to no cluster with voters")
-	st.Advice, st.Stray = strayAdvice, true
+	st.Advice, st.UnclaimedKeys = unclaimedKeysAdvice, true
 	if s.Survey == nil {
 		return st
 	}
@@ -96,9 +96,9 @@ func (m *Machine) found(s *step) Status {
 			st := status(Waiting, "seed %s belongs to no cluster, and does not form one", seed.addr())
 			st.Advice = "Restart it with cluster-seeds, or remove it from cluster-seeds on the other nodes."
 			return st
-		case r.Stray && n == nil:
+		case r.UnclaimedKeys && n == nil:
 			st := status(Waiting, "seed %s has keys, but belongs to no cluster with voters", seed.addr())
-			st.Advice = strayAdvice
+			st.Advice = unclaimedKeysAdvice
 			return st
 		case r.Shape != s.Shape:
 			st := status(Waiting, "seed %s has cluster-shards %d and cluster-replicas %d, but this node has %d and %d",

@@ -34,9 +34,9 @@ type Status struct {
 	Reason   string     // "" for a Member
 	Advice   string     // the operator's choices, if the node depends on one
 	Replaces bus.NodeID // the dead member whose place the node takes; zero if none
-	// Stray means that the node has keys, but knows of no voters. Other nodes must not meet it: its claims may conflict with those of
+	// UnclaimedKeys means that the node has keys, but knows of no voters. Other nodes must not meet it: its claims may conflict with those of
 	// another such node, and the loser would drop its keys.
-	Stray bool
+	UnclaimedKeys bool
 }
 
 // Shape is cluster-shards and cluster-replicas.
@@ -52,7 +52,7 @@ type Report struct {
 	KnowsCaller   bool         // it lists the node that asked
 	Owners        []bus.NodeID // the primaries that it lists with slots
 	State         State        // "" if it has no cluster-seeds
-	Stray         bool         // see Status
+	UnclaimedKeys bool         // see Status
 	Shape         Shape
 }
 

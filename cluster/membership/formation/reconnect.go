@@ -22,7 +22,7 @@ func (m *Machine) reconnect(s *step) Status {
 			searchSilent(s, seed)
 		case r.ID == v.Self:
 		case !r.Formed:
-			if (r.State == Forming || r.State == Joining) && !r.Stray && v.Complete {
+			if (r.State == Forming || r.State == Joining) && !r.UnclaimedKeys && v.Complete {
 				s.do(seed.meet())
 			}
 		case r.Cluster != v.Cluster.String():

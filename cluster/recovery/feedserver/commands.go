@@ -52,7 +52,7 @@ func (s *Service) serve(c *command.Ctx) {
 	case (action == "REGISTER" || action == "UNREGISTER") && len(args) == 1:
 		approve := s.deps.Approval(c)
 		s.background(c, func() (func(*resp.Writer), resp.Error) {
-			if refusal := approve(s.life); refusal != "" {
+			if refusal := approve(s.lifetime); refusal != "" {
 				return nil, refusal
 			}
 			return (*resp.Writer).OK, s.register(args[0], action == "REGISTER")
@@ -184,7 +184,7 @@ func (s *Service) register(id string, add bool) resp.Error {
 	if id == "" || len(id) > maxTextBytes || strings.ContainsFunc(id, func(r rune) bool { return r < ' ' || r > '~' }) {
 		return "ERR The id of an archive consists of 1 to 1024 printable ASCII characters"
 	}
-	outcome := s.deps.Change(s.life, func(d *shared.Draft) (other []byte) {
+	outcome := s.deps.Change(s.lifetime, func(d *shared.Draft) (other []byte) {
 		switch e, _ := d.Get(shared.Archive, entryName); {
 		case e.Value != "" && string(e.Value) != id:
 			return []byte(e.Value)

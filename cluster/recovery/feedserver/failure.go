@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// failureLife is how long an archiver's report of a failure counts as current.
-	failureLife = time.Minute
+	// failureTTL is how long an archiver's report of a failure counts as current.
+	failureTTL = time.Minute
 	// failureGrace is how long the reports must continue before they are shown. A failover causes a shorter series.
 	failureGrace = 10 * time.Second
 )
@@ -20,7 +20,7 @@ type failureSeries struct {
 
 // add ends the series if text is empty.
 func (f *failureSeries) add(text string, now time.Time) {
-	if f.text == "" || now.Sub(f.last) > failureLife {
+	if f.text == "" || now.Sub(f.last) > failureTTL {
 		f.first = now
 	}
 	f.text, f.last = strings.Join(strings.Fields(text[:min(len(text), maxTextBytes)]), " "), now
@@ -28,7 +28,7 @@ func (f *failureSeries) add(text string, now time.Time) {
 
 // lasting returns the failure if the archiver keeps reporting one, or "".
 func (f *failureSeries) lasting(now time.Time) string {
-	if now.Sub(f.last) > failureLife || f.last.Sub(f.first) < failureGrace {
+	if now.Sub(f.last) > failureTTL || f.last.Sub(f.first) < failureGrace {
 		return ""
 	}
 	return f.text

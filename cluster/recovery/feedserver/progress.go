@@ -11,8 +11,8 @@ import (
 	"github.com/sextantdb/sextant/store/stat"
 )
 
-// reportLife is how long the archiver's last report counts as current.
-const reportLife = 10 * time.Second
+// reportTTL is how long the archiver's last report counts as current.
+const reportTTL = 10 * time.Second
 
 // progress is what the archiver has reported in this term.
 type progress struct {
@@ -39,10 +39,10 @@ func (s *Service) Lag() (lag time.Duration, registered bool) {
 }
 
 // AwaitArchived polls until the archive has the writes so far, because a successor that has just restarted lacks their journal. It
-// returns at once without replicas, or if no archiver has reported for drainPatience.
+// returns at once without replicas, or if no archiver has reported for drainTimeout.
 func (s *Service) AwaitArchived(ctx context.Context) {
 	for v, began := s.view.Load(), time.Now(); ctx.Err() == nil && len(v.Replicas(v.Me)) > 0; sleep.For(ctx, drainPoll) {
-		if p := s.progress(); time.Since(p.reported) > drainPatience || !p.through.Before(began) {
+		if p := s.progress(); time.Since(p.reported) > drainTimeout || !p.through.Before(began) {
 			return
 		}
 	}
@@ -52,7 +52,7 @@ func (s *Service) progress() progress {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.mu.progress
-	if time.Since(p.reported) > reportLife {
+	if time.Since(p.reported) > reportTTL {
 		p.skewMs, p.waiting = 0, ""
 	}
 	return p

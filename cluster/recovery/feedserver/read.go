@@ -59,7 +59,7 @@ func (s *Service) read(shard string, from cut.Cursor, limit int64) (h *horizon, 
 	h = s.committed.Load()
 	if h == nil || h.History != history || h.Offset <= from.Offset {
 		if h != nil && limit > 0 {
-			sleep.For(s.life, min(time.Until(h.now.End()), cut.TickLength))
+			sleep.For(s.lifetime, min(time.Until(h.now.End()), cut.TickLength))
 		}
 		h = s.commit(shard)
 		if h == nil && s.leads(shard) {
@@ -123,7 +123,7 @@ func (s *Service) commit(shard string) *horizon {
 	select {
 	case err = <-done:
 	case <-time.After(quietWait):
-		ctx, cancel := context.WithTimeout(s.life, commitTimeout)
+		ctx, cancel := context.WithTimeout(s.lifetime, commitTimeout)
 		defer cancel()
 		err = s.deps.Commits.Wait(ctx, level)
 	}

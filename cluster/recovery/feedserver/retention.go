@@ -75,8 +75,8 @@ func (s *Service) retainLocked() {
 }
 
 const (
-	// drainPatience is how long a shard that has lost its last slot keeps its journal for an absent archiver.
-	drainPatience = 5 * time.Minute
+	// drainTimeout is how long a shard that has lost its last slot keeps its journal for an absent archiver.
+	drainTimeout = 5 * time.Minute
 	// drainPoll exceeds the time that the cluster machine takes to act on Unarchived.
 	drainPoll = 300 * time.Millisecond
 )
@@ -97,7 +97,7 @@ func (d *drain) setView(v *topology.View, registered bool) {
 	case v.Shard != d.shard || !registered:
 		*d = drain{shard: v.Shard}
 	case d.owning:
-		d.owning, d.until = false, time.Now().Add(drainPatience)
+		d.owning, d.until = false, time.Now().Add(drainTimeout)
 	}
 }
 

@@ -59,10 +59,10 @@ type registration struct {
 // Service is safe for concurrent use.
 type Service struct {
 	// Immutable after Attach.
-	deps Deps
-	disp *dispatch.Dispatcher
-	life context.Context
-	stop context.CancelFunc
+	deps     Deps
+	disp     *dispatch.Dispatcher
+	lifetime context.Context
+	stop     context.CancelFunc
 
 	// Written under mu.
 	archive atomic.Pointer[registration] // nil if there is none
@@ -89,7 +89,7 @@ type Service struct {
 // New returns a Service. SetView and Attach must precede requests.
 func New(d Deps) *Service {
 	s := &Service{deps: d}
-	s.life, s.stop = context.WithCancel(context.Background())
+	s.lifetime, s.stop = context.WithCancel(context.Background())
 	return s
 }
 

@@ -16,7 +16,7 @@ import (
 func TestAnEmptiedShardRefusesAHandoffUntilItIsArchived(t *testing.T) {
 	for name, end := range map[string]func(*Service){
 		"archived":         func(s *Service) { s.mu.drain.archived(1) },
-		"without a reader": func(*Service) { time.Sleep(drainPatience) },
+		"without a reader": func(*Service) { time.Sleep(drainTimeout) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			keys, err := store.New(store.Options{Databases: 1})

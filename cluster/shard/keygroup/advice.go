@@ -40,9 +40,9 @@ func Advice(line string) string {
 // Usage summarizes keys that need one slot, such as those of a script. It is immutable, and the zero value has no keys.
 type Usage struct {
 	ranges []keyRange
-	// stray is the latest key without a prefix to propose, if hasStray.
-	stray    string
-	hasStray bool
+	// unprefixed is the latest key without a prefix to propose, if hasUnprefixed.
+	unprefixed    string
+	hasUnprefixed bool
 }
 
 // keyRange stands for the observed keys with one prefix. key is the latest of them that had no group, or else the first.
@@ -51,8 +51,8 @@ type keyRange struct{ prefix, key, member string }
 
 // Sample is the form in which a Usage travels between nodes. Each range has a prefix, a key and a member.
 type Sample struct {
-	Ranges [][3]string `json:"ranges"`
-	Stray  *string     `json:"stray,omitempty"`
+	Ranges     [][3]string `json:"ranges"`
+	Unprefixed *string     `json:"stray,omitempty"`
 }
 
 // Sample returns the observed keys of u.
@@ -60,8 +60,8 @@ func (u *Usage) Sample() (s Sample) {
 	for _, r := range u.ranges {
 		s.Ranges = append(s.Ranges, [3]string{r.prefix, r.key, r.member})
 	}
-	if u.hasStray {
-		s.Stray = new(u.stray)
+	if u.hasUnprefixed {
+		s.Unprefixed = new(u.unprefixed)
 	}
 	return s
 }
@@ -74,8 +74,8 @@ func (s Sample) Usage() *Usage {
 			u.ranges = append(u.ranges, keyRange{prefix: r[0], key: r[1], member: r[2]})
 		}
 	}
-	if s.Stray != nil {
-		u.stray, u.hasStray = *s.Stray, true
+	if s.Unprefixed != nil {
+		u.unprefixed, u.hasUnprefixed = *s.Unprefixed, true
 	}
 	return u
 }
@@ -146,7 +146,7 @@ func (u *Usage) Covers(keys [][]byte) bool {
 // With returns u with the keys of one call. A prefix that this call does not use is shortened to cover a similar new key, because the
 // part in which calls differ, such as a user's name, is variable.
 func (u *Usage) With(g *slot.Groups, keys [][]byte) *Usage {
-	next := &Usage{ranges: slices.Clone(u.ranges), stray: u.stray, hasStray: u.hasStray}
+	next := &Usage{ranges: slices.Clone(u.ranges), unprefixed: u.unprefixed, hasUnprefixed: u.hasUnprefixed}
 	var starts []string
 	for _, key := range keys {
 		start := string(key[:min(len(key), maxKeyBytes)])
@@ -161,9 +161,9 @@ func (u *Usage) With(g *slot.Groups, keys [][]byte) *Usage {
 			r.member = key
 		case r != nil:
 			r.key = key
-		case !grouped || !next.hasStray:
-			next.stray = key
-			next.hasStray = true
+		case !grouped || !next.hasUnprefixed:
+			next.unprefixed = key
+			next.hasUnprefixed = true
 		}
 	}
 	return next
@@ -195,9 +195,9 @@ func (u *Usage) add(key string, call [][]byte) {
 	}
 }
 
-// Stray returns an observed key that prevents a proposal.
-func (u *Usage) Stray(g *slot.Groups) (key string, exists bool) {
-	return u.stray, u.hasStray && !isGrouped(g, u.stray)
+// Unprefixed returns an observed key that prevents a proposal.
+func (u *Usage) Unprefixed(g *slot.Groups) (key string, exists bool) {
+	return u.unprefixed, u.hasUnprefixed && !isGrouped(g, u.unprefixed)
 }
 
 func isGrouped(g *slot.Groups, key string) bool {
@@ -207,8 +207,8 @@ func isGrouped(g *slot.Groups, key string) bool {
 
 // Grouped reports whether one group has the latest observed keys.
 func (u *Usage) Grouped(g *slot.Groups) bool {
-	first := u.stray
-	if !u.hasStray && len(u.ranges) > 0 {
+	first := u.unprefixed
+	if !u.hasUnprefixed && len(u.ranges) > 0 {
 		first = u.ranges[0].key
 	}
 	at, grouped := g.Match([]byte(first))
@@ -231,7 +231,7 @@ func (r keyRange) overlaps(other keyRange) bool {
 // Proposal returns the line of the group that would give the keys of u one slot, or "" if none is safe. The group also has the keys
 // of those others that share keys with it, so all of them get the same line. No key leaves a group of g.
 func (u *Usage) Proposal(g *slot.Groups, others []*Usage) (line string) {
-	if _, stray := u.Stray(g); stray || u.Grouped(g) {
+	if _, unprefixed := u.Unprefixed(g); unprefixed || u.Grouped(g) {
 		return ""
 	}
 	ranges := u.merge(g, others)
@@ -260,13 +260,13 @@ func (u *Usage) Proposal(g *slot.Groups, others []*Usage) (line string) {
 // merge returns the ranges of u and of all others that shared keys connect to it, in the order of their prefixes.
 func (u *Usage) merge(g *slot.Groups, others []*Usage) (ranges []keyRange) {
 	left := slices.DeleteFunc(slices.Clone(others), func(other *Usage) bool {
-		_, stray := other.Stray(g)
-		return stray || other == u || other.Grouped(g)
+		_, unprefixed := other.Unprefixed(g)
+		return unprefixed || other == u || other.Grouped(g)
 	})
 	join := func(member *Usage) {
 		ranges = append(ranges, member.ranges...)
-		if member.hasStray { // a group has it, so it needs no prefix
-			ranges = append(ranges, keyRange{prefix: member.stray, key: member.stray})
+		if member.hasUnprefixed { // a group has it, so it needs no prefix
+			ranges = append(ranges, keyRange{prefix: member.unprefixed, key: member.unprefixed})
 		}
 	}
 	join(u)

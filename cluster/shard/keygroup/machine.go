@@ -187,7 +187,7 @@ type Inspection struct {
 	Example   string
 
 	// These prevent only a move.
-	Stray     bool // such a key is in the slot of another shard
+	Misplaced bool // such a key is in the slot of another shard
 	Inherited bool // the store has the groups of another cluster, so keys would also move to other slots
 	Archived  bool // the archive would not order a source's last writes to a key before the target's first ones
 	Standby   bool // the keys would leave the position of their slot behind
@@ -206,7 +206,7 @@ func (c *Change) Judge(v *topology.View, found Inspection) *Refusal {
 	case c.MoveTo == "":
 	case found.Inherited:
 		return &Refusal{Reason: "the cluster lacks the key groups of a node's data files. See sextant cluster status"}
-	case found.Stray:
+	case found.Misplaced:
 		return &Refusal{Reason: "a shard has keys of the group in the slots of another shard. Run sextant cluster fix first"}
 	case found.Standby:
 		return &Refusal{Reason: "existing keys cannot move between the shards of a standby. Add the group after its promotion"}

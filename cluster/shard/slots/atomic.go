@@ -9,7 +9,7 @@ import (
 func (t *Table) Claim(slots *slot.Set) {
 	t.claimed.Union(slots)
 	t.settled.Subtract(slots)
-	t.sweep.stray.Subtract(slots)
+	t.sweep.orphaned.Subtract(slots)
 }
 
 // Unclaim ends a job's claim. The slots are in doubt unless Settle is called too.

@@ -191,6 +191,6 @@ func TestRandomHistoriesDeleteOnlyStaleKeys(t *testing.T) {
 			require.Empty(t, left.Ranges(), "a new primary resolves every slot with one fence")
 		})
 	}
-	require.Greater(t, deleted[Stray], 50)
+	require.Greater(t, deleted[Orphaned], 50)
 	require.Greater(t, deleted[Obsolete], 50)
 }

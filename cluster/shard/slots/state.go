@@ -31,14 +31,14 @@ const (
 	Foreign
 	// Lost slots belonged to this node in this term, and now belong to another shard.
 	Lost
-	// Stray slots are lost slots whose keys are deleted: the cluster machine found no interrupted migration.
-	Stray
+	// Orphaned slots are lost slots whose keys are deleted: the cluster machine found no interrupted migration.
+	Orphaned
 )
 
 // The states of a slot in atomic migration.
 const (
 	// Moving slots belong to a running job.
-	Moving State = Stray + 1 + iota
+	Moving State = Orphaned + 1 + iota
 	// Logged slots were in the export log at startup. The data files may hold keys that have since moved.
 	Logged
 	// InDoubt slots have no job, but a handoff may still be chosen.
@@ -53,7 +53,7 @@ const (
 
 func (s State) String() string {
 	return [...]string{
-		Unassigned: "unassigned", Owned: "owned", Open: "open", Foreign: "foreign", Lost: "lost", Stray: "stray",
+		Unassigned: "unassigned", Owned: "owned", Open: "open", Foreign: "foreign", Lost: "lost", Orphaned: "stray",
 		Moving: "moving", Logged: "logged", InDoubt: "in doubt", Retained: "retained", Giving: "giving", Obsolete: "obsolete",
 	}[s]
 }
@@ -131,8 +131,8 @@ func (t *Table) State(in Input, s slot.Slot) State {
 		return Owned
 	case !owned:
 		return Unassigned
-	case t.sweep.stray.Has(s):
-		return Stray
+	case t.sweep.orphaned.Has(s):
+		return Orphaned
 	case t.sweep.served.Has(s):
 		return Lost
 	}
@@ -145,7 +145,7 @@ func (t *Table) MayDelete(in Input, s slot.Slot) bool {
 	switch t.State(in, s) {
 	case Obsolete:
 		return in.Leads() && in.Transit.IsForeign(t.newest, s)
-	case Stray: // SetView ends this state
+	case Orphaned: // SetView ends this state
 		return in.Primary && in.View.Leading
 	default:
 		return false
@@ -162,7 +162,7 @@ type Plan struct {
 	Release slot.Set
 	// Trim are the obsolete slots. Delete their keys while MayDelete holds, and then remove them from Transit.
 	Trim slot.Set
-	// Sweep are the stray slots. Delete their keys while MayDelete holds, and then call Swept.
+	// Sweep are the orphaned slots. Delete their keys while MayDelete holds, and then call Swept.
 	Sweep slot.Set
 	// Pending is true if there is work, now or after a change of the view.
 	Pending bool
@@ -177,7 +177,7 @@ func (t *Table) Plan(in Input) (p Plan) {
 	p.Pending = !t.logged.Empty()
 	p.Adopt = p.Pending && leads
 	candidates := in.Transit.Slots()
-	candidates.Union(&t.sweep.stray)
+	candidates.Union(&t.sweep.orphaned)
 	for s := range candidates.All {
 		state := t.State(in, s)
 		p.Pending = p.Pending || state != Moving
@@ -188,7 +188,7 @@ func (t *Table) Plan(in Input) (p Plan) {
 			p.Release.Add(s)
 		case state == Obsolete && t.MayDelete(in, s):
 			p.Trim.Add(s)
-		case state == Stray && t.MayDelete(in, s):
+		case state == Orphaned && t.MayDelete(in, s):
 			p.Sweep.Add(s)
 		}
 	}

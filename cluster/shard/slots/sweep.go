@@ -7,16 +7,16 @@ import (
 
 // sweep follows the slots that change owner outside atomic migration.
 type sweep struct {
-	served slot.Set // this node has owned them in this term
-	asked  slot.Set // lost when the last survey began, and elsewhere in every view since
-	stray  slot.Set // confirmed, and elsewhere in every view since
+	served   slot.Set // this node has owned them in this term
+	asked    slot.Set // lost when the last survey began, and elsewhere in every view since
+	orphaned slot.Set // confirmed, and elsewhere in every view since
 
 	surveying, surveyed *topology.SlotTable // of the last survey that began, and of the last one that was confirmed
 }
 
 // setView protects the keys of every slot that can receive new ones.
 func (w *sweep) setView(v *topology.View) {
-	for _, set := range []*slot.Set{&w.asked, &w.stray} {
+	for _, set := range []*slot.Set{&w.asked, &w.orphaned} {
 		for s := range set.All {
 			if !Elsewhere(v, s) {
 				set.Remove(s)
@@ -73,7 +73,7 @@ func (t *Table) Idle(in Input) bool {
 		noSurveyWork = w.surveying == nil
 	}
 	transit := in.Transit.Slots()
-	return noSurveyWork && transit.Empty() && w.stray.Empty() && t.logged.Empty() && t.frozen.Empty()
+	return noSurveyWork && transit.Empty() && w.orphaned.Empty() && t.logged.Empty() && t.frozen.Empty()
 }
 
 // surveySlot handles a slot of another shard.
@@ -96,12 +96,12 @@ func (t *Table) Confirm(reported *slot.Set) {
 	w := &t.sweep
 	for s := range reported.All {
 		if w.asked.Has(s) {
-			w.stray.Add(s)
+			w.orphaned.Add(s)
 		}
 	}
 	w.served.Subtract(&w.asked)
 	w.surveyed, w.asked = w.surveying, slot.Set{}
 }
 
-// Swept records that stray slots have no keys any more.
-func (t *Table) Swept(slots *slot.Set) { t.sweep.stray.Subtract(slots) }
+// Swept records that orphaned slots have no keys any more.
+func (t *Table) Swept(slots *slot.Set) { t.sweep.orphaned.Subtract(slots) }

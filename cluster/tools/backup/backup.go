@@ -230,7 +230,7 @@ func retryDelay(pause time.Duration, err error) time.Duration {
 func snapshotWithRetry(ctx context.Context, s *session.Session, c *session.Cluster, o BackupOptions) (*snapshot, error) {
 	var last error // of the latest attempt that ctx did not interrupt
 	doublings := 0
-	cancelFrom, cancelsLeft := time.Now().Add(min(savePatience, o.Wait/2)), cancelAttempts
+	cancelFrom, cancelsLeft := time.Now().Add(min(saveTimeout, o.Wait/2)), cancelAttempts
 	for end := time.Now().Add(o.Wait); ; {
 		snap := newSnapshot(ctx, s, c, o.FromReplicas)
 		snap.cancelSaves = last != nil && cancelsLeft > 0 && time.Now().After(cancelFrom)

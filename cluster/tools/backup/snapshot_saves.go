@@ -13,14 +13,14 @@ import (
 )
 
 // A node writes one snapshot at a time, and shards that save on their own schedules may never all be idle. A backup therefore
-// cancels background saves once it has waited for savePatience, or for half of BackupOptions.Wait.
+// cancels background saves once it has waited for saveTimeout, or for half of BackupOptions.Wait.
 const (
-	savePatience = time.Minute
+	saveTimeout = time.Minute
 	// cancelAttempts bounds the attempts that cancel saves, so that a failing backup cannot keep the nodes from saving.
 	cancelAttempts = 3
 	cancelInterval = 10 * time.Millisecond
-	// restartPatience bounds the wait for a node to accept the repeat of a cancelled save.
-	restartPatience = 2 * time.Second
+	// restartTimeout bounds the wait for a node to accept the repeat of a cancelled save.
+	restartTimeout = 2 * time.Second
 )
 
 // cancellable reports whether BGSAVE CANCEL can end the node's snapshot, if it has one, without affecting a full sync.
@@ -93,7 +93,7 @@ func (s *snapshot) restartSaves(ctx context.Context) {
 		if !s.cancelled[i] {
 			return nil
 		}
-		for end := time.Now().Add(restartPatience); ; time.Sleep(session.PollInterval) { // no command waits for this
+		for end := time.Now().Add(restartTimeout); ; time.Sleep(session.PollInterval) { // no command waits for this
 			if err := r.Do(context.WithoutCancel(ctx), "BGSAVE", "SCHEDULE"); session.ErrorCode(err) != "ERR" || time.Now().After(end) {
 				return err
 			}

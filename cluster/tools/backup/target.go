@@ -15,8 +15,8 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// FailoverPatience is how long a shard of the source or the target may be without a primary.
-const FailoverPatience = 2 * time.Minute
+// FailoverTimeout is how long a shard of the source or the target may be without a primary.
+const FailoverTimeout = 2 * time.Minute
 
 var ErrSlotsChanged = errors.New("its slots are migrating or have changed")
 

@@ -354,7 +354,7 @@ func (u *Undo) librariesOf(id string) map[string]string {
 
 // AwaitPrimaries waits until every slot of a cluster has a primary that serves it and is not migrating it.
 func AwaitPrimaries(ctx context.Context, s *session.Session, old *session.Cluster) (c *session.Cluster, err error) {
-	for end := time.Now().Add(FailoverPatience); time.Now().Before(end) && session.Pause(ctx); {
+	for end := time.Now().Add(FailoverTimeout); time.Now().Before(end) && session.Pause(ctx); {
 		s.Disconnect()
 		for _, entry := range old.Remotes {
 			if c, err = s.Refresh(ctx, &session.Cluster{Entry: entry, Remotes: old.Remotes}, 0); err != nil {

@@ -45,7 +45,7 @@ func (a *acker) run() {
 	defer a.connect(nil)
 	for {
 		select {
-		case <-a.source.life.Done():
+		case <-a.source.lifetime.Done():
 			return
 		case <-a.wake:
 		case <-time.After(ackInterval):
@@ -83,7 +83,7 @@ func (a *acker) send(last *ack) {
 		if at.Retired != 0 {
 			vacantAt = int64(at.Layout.Version)
 		}
-		reply, err := caller(a.remotes[shards[i]], primaries[shards[i]], queryTimeout)(s.life,
+		reply, err := caller(a.remotes[shards[i]], primaries[shards[i]], queryTimeout)(s.lifetime,
 			"CLUSTER", "ARCHIVE", "ACK", s.archive, at.History, decimal(at.Offset), decimal(last.through), decimal(a.skewMs), decimal(vacantAt), waiting)
 		if err == nil {
 			clocks[i] = &clockRange{reply.Int - time.Now().UnixMilli(), reply.Int - sent}

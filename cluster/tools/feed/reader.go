@@ -33,10 +33,10 @@ type Reader struct {
 // source is what the goroutines of a Reader share.
 type source struct {
 	// Immutable.
-	cluster Cluster
-	archive string
-	keys    split.Table
-	life    context.Context
+	cluster  Cluster
+	archive  string
+	keys     split.Table
+	lifetime context.Context
 
 	workers    sync.WaitGroup
 	chunkBytes atomic.Int64
@@ -72,7 +72,7 @@ func Open(ctx context.Context, c Cluster, from Position) (*Reader, error) {
 		return nil, err
 	}
 	r := &Reader{source: s, pos: from, acks: acker{source: s, wake: make(chan struct{}, 1)}, logs: journals{source: s, streams: map[string]*stream{}}}
-	s.life, r.stop = context.WithCancel(context.WithoutCancel(ctx))
+	s.lifetime, r.stop = context.WithCancel(context.WithoutCancel(ctx))
 	s.workers.Go(func() { s.watch(watched) })
 	s.workers.Go(r.acks.run)
 	return r, nil
@@ -81,8 +81,8 @@ func Open(ctx context.Context, c Cluster, from Position) (*Reader, error) {
 // watch polls, because nodes do not announce a change of the topology to clients.
 func (s *source) watch(d *directory) {
 	defer d.remote.Disconnect()
-	for sleep.For(s.life, lookupInterval) {
-		m, err := d.lookup(s.life)
+	for sleep.For(s.lifetime, lookupInterval) {
+		m, err := d.lookup(s.lifetime)
 		if err != nil {
 			m = s.lookup.Load().members
 		}
@@ -93,7 +93,7 @@ func (s *source) watch(d *directory) {
 // Next emits the effects of the next tick, and returns the cut at its end. An effect is valid only during the call of emit. Next
 // waits while a shard is unavailable. After an error, discard the tick's effects and close the Reader.
 func (r *Reader) Next(ctx context.Context, emit func(*Effect) error) (Position, error) {
-	if err := errors.Join(ctx.Err(), r.source.life.Err()); err != nil {
+	if err := errors.Join(ctx.Err(), r.source.lifetime.Err()); err != nil {
 		return r.pos, err
 	}
 	if r.acks.skewed.Load() { // the cuts would lack the recent writes of the shard that is ahead

@@ -67,7 +67,7 @@ type stream struct {
 }
 
 func (s *source) openStream(shard string, at cut.Cursor) *stream {
-	ctx, stop := context.WithCancel(s.life)
+	ctx, stop := context.WithCancel(s.lifetime)
 	st := &stream{source: s, shard: shard, chunks: make(chan chunk), stop: stop, start: at, parsedAt: -1}
 	st.parser.init(s.keys)
 	s.workers.Go(func() { st.fetch(ctx, at) })

@@ -59,7 +59,7 @@ func listenWithJournal(t *testing.T, journal []byte) string {
 }
 
 func serveShards(t *testing.T, logs map[string][]byte, chunkBytes int64) (*journals, Position) {
-	s := &source{life: t.Context(), cluster: Cluster{Opts: new(session.Options)}}
+	s := &source{lifetime: t.Context(), cluster: Cluster{Opts: new(session.Options)}}
 	t.Cleanup(s.workers.Wait)
 	s.chunkBytes.Store(chunkBytes)
 	s.lookup.Store(&lookup{members: &members{primaries: map[string]string{"a": listenWithJournal(t, logs["a"]), "b": listenWithJournal(t, logs["b"])}}})

@@ -36,10 +36,10 @@ type UnavailableError struct {
 
 func (e *UnavailableError) Error() string { return "the shard is unavailable: " + e.Cause.Error() }
 
-// Run follows a shard from pos until ctx ends, the consumer gives up, or there is no progress for the length of patience. The zero
+// Run follows a shard from pos until ctx ends, the consumer gives up, or there is no progress for the length of timeout. The zero
 // position starts with a snapshot. Run updates pos at each synchronization, and the consumer advances it in between, so commands
 // that were received but not processed arrive again.
-func Run(ctx context.Context, c Consumer, pos *Position, patience time.Duration) error {
+func Run(ctx context.Context, c Consumer, pos *Position, timeout time.Duration) error {
 	for lost := time.Now(); ; {
 		cause := attempt(ctx, c, pos)
 		if ctx.Err() != nil {
@@ -50,7 +50,7 @@ func Run(ctx context.Context, c Consumer, pos *Position, patience time.Duration)
 			return err
 		case progressed:
 			lost = time.Now()
-		case time.Since(lost) > patience:
+		case time.Since(lost) > timeout:
 			return &UnavailableError{cause}
 		}
 		select {

@@ -32,9 +32,9 @@ func (f *follower) run(ctx context.Context) error {
 	if f.target.expiries != nil {
 		f.eventf("warning: the target refuses CLIENT IMPORT-STREAM, so some small writes cause a copy of their whole key")
 	}
-	err := follow.Run(ctx, f, &f.pos, backup.FailoverPatience)
+	err := follow.Run(ctx, f, &f.pos, backup.FailoverTimeout)
 	if e, ok := errors.AsType[*follow.UnavailableError](err); ok {
-		return session.Errorf("", "the source shard of %s has been unavailable for %v: %s", f.status.Addr, backup.FailoverPatience, session.Explain(e.Cause))
+		return session.Errorf("", "the source shard of %s has been unavailable for %v: %s", f.status.Addr, backup.FailoverTimeout, session.Explain(e.Cause))
 	}
 	return err
 }

@@ -64,23 +64,23 @@ func Ensure(ctx context.Context, opts session.Options, addrs []string, replicas 
 func resume(ctx context.Context, s *session.Session, rs []*session.Remote, facts []manage.Fact) error {
 	var members []*session.Remote
 	var memberFacts []manage.Fact
-	var strays []int
+	var outsiders []int
 	for i, f := range facts {
 		if f.Known > 1 {
 			members, memberFacts = append(members, rs[i]), append(memberFacts, f)
 		} else {
-			strays = append(strays, i)
+			outsiders = append(outsiders, i)
 		}
 	}
 	if len(members) == 0 {
 		return session.Errorf("Restore the nodes.conf files.", "all nodes have lost their cluster state")
 	}
-	for _, i := range strays {
+	for _, i := range outsiders {
 		if err := forgetOldIdentity(ctx, s, members, facts[i]); err != nil {
 			return err
 		}
 	}
-	for _, i := range strays {
+	for _, i := range outsiders {
 		if err := s.Await(ctx, "resuming", members, synchronized, ready); err != nil {
 			return err
 		}
@@ -126,9 +126,9 @@ func assignReplicas(ctx context.Context, s *session.Session, rs []*session.Remot
 	return s.Await(ctx, "synchronizing", rs, synchronized, ready)
 }
 
-// forgetOldIdentity removes the member whose address stray now has, once a replica has taken over
-// its slots. It fails if stray may hold the only or the newest copy of the data.
-func forgetOldIdentity(ctx context.Context, s *session.Session, members []*session.Remote, stray manage.Fact) error {
+// forgetOldIdentity removes the member whose address outsider now has, once a replica has taken over
+// its slots. It fails if outsider may hold the only or the newest copy of the data.
+func forgetOldIdentity(ctx context.Context, s *session.Session, members []*session.Remote, outsider manage.Fact) error {
 	c, err := s.Refresh(ctx, &session.Cluster{Entry: members[0]}, session.BusyTimeout)
 	if err != nil {
 		return err
@@ -136,17 +136,17 @@ func forgetOldIdentity(ctx context.Context, s *session.Session, members []*sessi
 	var ids []string
 	for i := range c.Nodes {
 		n := &c.Nodes[i]
-		if n.ID == stray.ID || n.Addr() != stray.Addr && !n.Has("noaddr") {
+		if n.ID == outsider.ID || n.Addr() != outsider.Addr && !n.Has("noaddr") {
 			continue
 		}
 		switch {
 		case n.Slots.Empty():
 		case len(manage.SurvivingReplicas(c.Seen, c.Nodes, n.ID)) == 0:
 			return session.Errorf("Restore its nodes.conf. Its data has not been touched.",
-				"%s has lost its cluster state, and no replica can take over slots %s", stray.Addr, n.Slots.Brief())
-		case stray.Keys > 0:
+				"%s has lost its cluster state, and no replica can take over slots %s", outsider.Addr, n.Slots.Brief())
+		case outsider.Keys > 0:
 			return session.Errorf("Restore its nodes.conf, or delete its directory to continue with the replica's data.",
-				"%s has lost its cluster state, and its keys may be newer than its replica's", stray.Addr)
+				"%s has lost its cluster state, and its keys may be newer than its replica's", outsider.Addr)
 		default:
 			if err := replacePrimary(ctx, s, c, n); err != nil {
 				return err
@@ -154,5 +154,5 @@ func forgetOldIdentity(ctx context.Context, s *session.Session, members []*sessi
 		}
 		ids = append(ids, n.ID)
 	}
-	return s.Await(ctx, "forgetting the old "+stray.Addr, members, forgot(ids...))
+	return s.Await(ctx, "forgetting the old "+outsider.Addr, members, forgot(ids...))
 }

@@ -57,15 +57,15 @@ func promote(ctx context.Context, s *session.Session, o *session.Observation, re
 // requestPromotion returns when the replica sees itself as the primary.
 func requestPromotion(ctx context.Context, s *session.Session, o *session.Observation, replica *nodelist.Node, mode FailoverMode, attempts int) (err error) {
 	r, promoted := o.Remotes[replica.ID], seenAsPrimary(replica)
-	argv, patience := []string{"CLUSTER", "FAILOVER"}, handoverTimeout
+	argv, timeout := []string{"CLUSTER", "FAILOVER"}, handoverTimeout
 	if mode != Handover {
-		argv, patience = append(argv, string(mode)), failoverTimeout(ctx, o.Cluster)
+		argv, timeout = append(argv, string(mode)), failoverTimeout(ctx, o.Cluster)
 	}
 	for range attempts {
 		if err := s.Run(ctx, r, argv...); err != nil && promoted(ctx, r) != nil {
 			return err
 		}
-		attempt, cancel := context.WithTimeout(ctx, patience)
+		attempt, cancel := context.WithTimeout(ctx, timeout)
 		err = s.Await(attempt, "promoting "+replica.Addr(), []*session.Remote{r}, promoted)
 		cancel()
 		if err == nil || session.Expired(ctx) {

@@ -16,8 +16,8 @@ import (
 // stopLease is how long a node counts as stopping after the last renewal and the linger time.
 const stopLease = time.Minute
 
-// loginPatience is how long a successor may reject the password, while a changed password file reaches the nodes.
-const loginPatience = 5 * time.Second
+// loginTimeout is how long a successor may reject the password, while a changed password file reaches the nodes.
+const loginTimeout = 5 * time.Second
 
 // AnnounceStop tells a self-forming cluster that the node at addr is about to stop, and waits until other nodes have its shard or its
 // slots. A shard without replicas is drained only if drain is set. The node will keep running for linger afterwards.
@@ -57,7 +57,7 @@ func AnnounceStop(ctx context.Context, opts session.Options, addr string, drain 
 				reason = err.Error()
 			}
 			handoverSince = cmp.Or(handoverSince, time.Now())
-			if err != nil && time.Since(handoverSince) > loginPatience {
+			if err != nil && time.Since(handoverSince) > loginTimeout {
 				if err := e.checkLogin(ctx, successor); err != nil {
 					return true, err
 				}

@@ -35,10 +35,10 @@ type Cluster struct {
 	clocks []health.Clock // for each of Seen
 }
 
-// Inspect queries the node at addr and every node that it knows. It waits up to patience for a
+// Inspect queries the node at addr and every node that it knows. It waits up to timeout for a
 // node that is loading. It refuses a cluster that the tools must not change; see Cluster.RequireManaged.
-func (s *Session) Inspect(ctx context.Context, addr string, patience time.Duration) (*Cluster, error) {
-	c, err := s.InspectAnyRelease(ctx, addr, patience)
+func (s *Session) Inspect(ctx context.Context, addr string, timeout time.Duration) (*Cluster, error) {
+	c, err := s.InspectAnyRelease(ctx, addr, timeout)
 	if err != nil {
 		return nil, err
 	}
@@ -49,19 +49,19 @@ func (s *Session) Inspect(ctx context.Context, addr string, patience time.Durati
 }
 
 // InspectAnyRelease is Inspect for the commands that an operator needs before upgrading an old cluster: check, backup and call.
-func (s *Session) InspectAnyRelease(ctx context.Context, addr string, patience time.Duration) (*Cluster, error) {
+func (s *Session) InspectAnyRelease(ctx context.Context, addr string, timeout time.Duration) (*Cluster, error) {
 	entry, err := s.Resolve(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
-	return s.Refresh(ctx, &Cluster{Entry: entry}, patience)
+	return s.Refresh(ctx, &Cluster{Entry: entry}, timeout)
 }
 
 // Refresh takes a new snapshot over the connections of an old one.
-func (s *Session) Refresh(ctx context.Context, old *Cluster, patience time.Duration) (c *Cluster, err error) {
+func (s *Session) Refresh(ctx context.Context, old *Cluster, timeout time.Duration) (c *Cluster, err error) {
 	c = &Cluster{Entry: old.Entry, Remotes: map[string]*Remote{}}
 	s.Each("querying nodes", []*Remote{c.Entry}, func(_ int, r *Remote) {
-		err = r.RetryWhileBusy(ctx, patience, func() (err error) {
+		err = r.RetryWhileBusy(ctx, timeout, func() (err error) {
 			if c.Nodes, err = r.Nodes(ctx); errors.Is(err, resp.ErrClusterDisabled) {
 				if err = r.LeaveEndpoint(ctx); err == nil {
 					c.Nodes, err = r.Nodes(ctx)
@@ -103,7 +103,7 @@ func (s *Session) Refresh(ctx context.Context, old *Cluster, patience time.Durat
 				return
 			}
 		}
-		if err := r.RetryWhileBusy(ctx, patience, func() error { return r.detectDamage(ctx, r.readView(ctx, seen)) }); err != nil {
+		if err := r.RetryWhileBusy(ctx, timeout, func() error { return r.detectDamage(ctx, r.readView(ctx, seen)) }); err != nil {
 			seen.Nodes, seen.Err = nil, Explain(err)
 			seen.Status.Loading, seen.Status.Damaged = IsLoading(err), errors.Is(err, errDamaged)
 		} else if info, clock, err := r.readServer(ctx, seen.Want); err == nil {

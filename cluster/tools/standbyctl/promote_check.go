@@ -55,13 +55,13 @@ func (p *promoter) checkBacklogKey(ctx context.Context) error {
 	return nil
 }
 
-// followerPatience is how long, beyond the log's interval, a promotion without the archive's key waits for a follower to advance.
-const followerPatience = 5 * time.Second
+// followerTimeout is how long, beyond the log's interval, a promotion without the archive's key waits for a follower to advance.
+const followerTimeout = 5 * time.Second
 
 // awaitFollower returns keyErr, and marks it as permanent unless the standby advances or has the whole log.
 func (p *promoter) awaitFollower(ctx context.Context, keyErr error) error {
 	first, err := p.leastPosition(ctx)
-	for at, end := first, time.Now().Add(followerPatience+p.log.Last.Interval()); err == nil && at == first && at.Seq < p.log.Last.Seq; {
+	for at, end := first, time.Now().Add(followerTimeout+p.log.Last.Interval()); err == nil && at == first && at.Seq < p.log.Last.Seq; {
 		if time.Now().After(end) {
 			return session.Permanent(keyErr)
 		}

@@ -15,7 +15,7 @@ import (
 type increxCall struct {
 	by, lower, upper, time int // argv indexes of the arguments; 0 if absent
 	float, saturate, enx   bool
-	life                   lifetime
+	ttl                    lifetime
 }
 
 func (r *increxCall) parse(c *command.Ctx) bool {
@@ -24,11 +24,11 @@ func (r *increxCall) parse(c *command.Ctx) bool {
 		case !r.saturate && command.Is(word, "SATURATE"):
 			r.saturate = true
 			continue
-		case !r.enx && r.life != persist && command.Is(word, "ENX"):
+		case !r.enx && r.ttl != persist && command.Is(word, "ENX"):
 			r.enx = true
 			continue
-		case !r.enx && r.life == unsaid && command.Is(word, "PERSIST"):
-			r.life = persist
+		case !r.enx && r.ttl == unsaid && command.Is(word, "PERSIST"):
+			r.ttl = persist
 			continue
 		case r.by == 0 && (command.Is(word, "BYINT") || command.Is(word, "BYFLOAT")):
 			r.by, r.float = i+1, command.Is(word, "BYFLOAT")
@@ -36,8 +36,8 @@ func (r *increxCall) parse(c *command.Ctx) bool {
 			r.lower = i + 1
 		case r.upper == 0 && command.Is(word, "UBOUND"):
 			r.upper = i + 1
-		case r.life == unsaid && command.TimeWordOf(word) != unsaid:
-			r.life, r.time = command.TimeWordOf(word), i+1
+		case r.ttl == unsaid && command.TimeWordOf(word) != unsaid:
+			r.ttl, r.time = command.TimeWordOf(word), i+1
 		default:
 			return false
 		}
@@ -151,11 +151,11 @@ func (a *arithmetic[N]) clampedSum(n, by, lower, upper N) (sum N, within bool) {
 func (r *increxCall) expiry(c *command.Ctx) (at int64, ok bool) {
 	switch {
 	case r.time > 0:
-		return expiry(c, r.life, r.time)
+		return expiry(c, r.ttl, r.time)
 	case r.enx:
 		c.Fail("ERR ENX flag requires an expiration")
 		return 0, false
-	case r.life == persist:
+	case r.ttl == persist:
 		return store.NoExpire, true
 	}
 	return store.KeepTTL, true
@@ -195,7 +195,7 @@ func (a *arithmetic[N]) run(c *command.Ctx, r *increxCall) {
 		return
 	default:
 		volatile := found && e.ExpireAt() != store.NoExpire
-		if volatile && r.enx || !volatile && r.life == persist {
+		if volatile && r.enx || !volatile && r.ttl == persist {
 			at = store.KeepTTL
 		}
 		a.write(c, sum, at, found)

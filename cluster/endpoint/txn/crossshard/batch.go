@@ -164,17 +164,17 @@ func (s *Service) attemptBatch(members []member) txn.Result {
 	defer s.admission.leave(ticket)
 	// The batch queues behind single requests that arrived earlier. One of them may be a write on which a member's
 	// client has timed out, and it should not overwrite that client's newer write.
-	uncontended, stalled := s.admission.enterUnlessStalled(s.life, ticket, r.maxHoldWait)
-	if stalled || s.life.Err() != nil {
+	uncontended, stalled := s.admission.enterUnlessStalled(s.lifetime, ticket, r.maxHoldWait)
+	if stalled || s.lifetime.Err() != nil {
 		return txn.Result{Status: txn.Retry}
 	}
 	if uncontended {
-		if res := s.attempt(s.life, r, u, txn.AtOnce, timeouts); res.Status != txn.Busy {
+		if res := s.attempt(s.lifetime, r, u, txn.AtOnce, timeouts); res.Status != txn.Busy {
 			return res
 		}
 		s.retries.Inc()
 	}
-	return s.attempt(s.life, r, u, txn.InTurn, timeouts)
+	return s.attempt(s.lifetime, r, u, txn.InTurn, timeouts)
 }
 
 // batchClient extends the methods of Client that an attempt calls to all members. No member publishes a message.

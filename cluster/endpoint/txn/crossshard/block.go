@@ -23,8 +23,8 @@ const (
 	// longPoll is how long an owner lets a poll wait for a change. The entry node then retries the command anyway,
 	// which also covers idle entries of a consumer group, SWAPDB and a change of the owner.
 	longPoll = time.Second
-	// listenerLife is how long an owner remembers changes between two such requests.
-	listenerLife = 3 * longPoll
+	// listenerTTL is how long an owner remembers changes between two such requests.
+	listenerTTL = 3 * longPoll
 )
 
 // waitQueue is the clients of this node that wait with the same command.
@@ -46,7 +46,7 @@ func (s *Service) joinQueue(w *plan.Wait) (q *waitQueue, leave func()) {
 	defer all.mu.Unlock()
 	q = all.byName[name]
 	if q == nil {
-		ctx, stop := context.WithCancel(s.life)
+		ctx, stop := context.WithCancel(s.lifetime)
 		q = &waitQueue{turn: make(chan struct{}, 1), ready: make(chan struct{}, 1), stop: stop}
 		if all.byName == nil {
 			all.byName = map[string]*waitQueue{}
@@ -147,7 +147,7 @@ func (s *Service) pollOwners(ctx context.Context, db int, keys [][]byte, ready c
 }
 
 func (s *Service) poll(node bus.NodeID, token string, db int, keys [][]byte) {
-	ctx, cancel := context.WithTimeout(s.life, 2*longPoll)
+	ctx, cancel := context.WithTimeout(s.lifetime, 2*longPoll)
 	defer cancel()
 	if node == s.node.View().Self {
 		s.listeners.await(ctx, s.disp, token, db, keys)
@@ -185,7 +185,7 @@ func (all *listeners) await(ctx context.Context, d *dispatch.Dispatcher, token s
 		}
 		all.byToken[token] = l
 	}
-	l.expires = time.Now().Add(listenerLife)
+	l.expires = time.Now().Add(listenerTTL)
 	all.mu.Unlock()
 	timer := time.NewTimer(longPoll)
 	defer timer.Stop()

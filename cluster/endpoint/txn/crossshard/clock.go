@@ -16,7 +16,7 @@ func (s *Service) keepTime() {
 	defer tick.Stop()
 	for {
 		select {
-		case <-s.life.Done():
+		case <-s.lifetime.Done():
 			return
 		case <-s.resume:
 			s.term.Load().do((*txn.Participant).Resume)

@@ -49,7 +49,7 @@ func Commands(s *Service) []command.Command {
 
 // park runs work outside the event loop and answers the client with the function that it returns.
 func (s *Service) park(c *command.Ctx, work func(ctx context.Context) func(*resp.Writer)) {
-	ctx, cancel := context.WithCancel(s.life)
+	ctx, cancel := context.WithCancel(s.lifetime)
 	ticket := c.Park(command.Park{Gone: cancel})
 	c.AfterUnlock(func() {
 		s.running.spawn(func() {

@@ -78,7 +78,7 @@ func (s *Service) Serve(ctx context.Context, r *Request) ([]byte, error) {
 	defer s.running.wg.Done()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(s.life, cancel)()
+	defer context.AfterFunc(s.lifetime, cancel)()
 	for _, w := range r.Watches {
 		r.Watched = append(r.Watched, w.Slot)
 	}
@@ -167,8 +167,8 @@ func (s *Service) needsLostShard(u *txn.Unit) bool {
 // run repeats attempts until one has a result. It waits for busy slots as an ordinary command does, and for an unavailable shard
 // until a failover should have ended.
 func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
-	timeouts, patience := s.timeouts().ForSize(u), s.node.Settings().RetryFor
-	giveUp := s.now() + patience
+	timeouts, timeout := s.timeouts().ForSize(u), s.node.Settings().RetryFor
+	giveUp := s.now() + timeout
 	// During an outage the queue may not advance. A request that has waited for RetryFor then makes an attempt without
 	// being admitted, because its own shards may be available.
 	overdue := func() bool { return giveUp < s.now() && s.now() < time.Duration(s.outageUntil.Load()) }
@@ -191,7 +191,7 @@ func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
 				order = txn.AtOnce
 			}
 			if first && !overdue() {
-				giveUp = s.now() + patience
+				giveUp = s.now() + timeout
 			}
 		}
 		if ctx.Err() != nil || r.Client.Abandoned(ctx) || !r.SameSlots(s.store.Groups()) {
@@ -206,7 +206,7 @@ func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
 			if refusal := s.replan(r); refusal != "" {
 				return txn.Result{Status: txn.Failed, Err: string(refusal)}
 			}
-			giveUp = s.now() + patience
+			giveUp = s.now() + timeout
 			continue
 		}
 		switch res.Status {
@@ -214,7 +214,7 @@ func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
 			if len(res.Blocked) > 0 {
 				s.admission.blocked(ticket, res.Blocked[0])
 			}
-			giveUp = s.now() + patience
+			giveUp = s.now() + timeout
 		case txn.Retry: // the units behind it may not need the unavailable shard
 			if s.needsLostShard(u) {
 				return res
@@ -238,7 +238,7 @@ func (s *Service) run(ctx context.Context, r *Request, u *txn.Unit) txn.Result {
 		s.retries.Inc()
 		if len(res.Blocked) > 0 {
 			s.awaitSlot(ctx, r, res.Blocked[0])
-			giveUp = s.now() + patience
+			giveUp = s.now() + timeout
 		}
 	}
 }
@@ -316,7 +316,7 @@ type network struct {
 func (s *Service) reaches(v *topology.View, u *txn.Unit, timeout time.Duration) bool {
 	return !slices.ContainsFunc(s.admission.doubtful(v, u), func(node bus.NodeID) bool {
 		probe := &txn.Request{Kind: txn.Forget, ID: txn.ID{Origin: s.origin}} // no attempt has this id
-		ctx, cancel := context.WithTimeout(s.life, timeout)
+		ctx, cancel := context.WithTimeout(s.lifetime, timeout)
 		defer cancel()
 		d := s.node.Send(ctx, node, stepCommand(probe))
 		status := d.response(probe).Status
@@ -350,7 +350,7 @@ func (s *Service) attempt(ctx context.Context, r *Request, u *txn.Unit, order tx
 			f()
 		case <-blocked:
 			c.Withdraw()
-		case <-s.life.Done():
+		case <-s.lifetime.Done():
 			return txn.Result{Status: txn.Lost}
 		}
 	}
@@ -407,7 +407,7 @@ func (n *network) Send(node string, r *txn.Request) {
 	}
 	n.s.running.spawn(func() {
 		for n.s.send(bus.NodeID([]byte(node)), r, t.Hold).Status != txn.OK && n.s.now() < repeatUntil {
-			if !sleep.For(n.s.life, t.Retry()) {
+			if !sleep.For(n.s.lifetime, t.Retry()) {
 				return
 			}
 		}
@@ -465,7 +465,7 @@ func (n *network) sendWatched(to bus.NodeID, r *txn.Request, timeout time.Durati
 	if i < 0 || slices.ContainsFunc(n.Watches, func(w Watch) bool { return w.Node != to && slices.Contains(r.Lock.Watched, w.Slot) }) {
 		return txn.Response{Status: txn.Changed}
 	}
-	ctx, cancel := context.WithTimeout(n.s.life, timeout)
+	ctx, cancel := context.WithTimeout(n.s.lifetime, timeout)
 	defer cancel()
 	d := n.Watches[i].Send(ctx, stepCommand(r))
 	if d.NotRun {
@@ -479,7 +479,7 @@ func (s *Service) send(to bus.NodeID, r *txn.Request, timeout time.Duration) txn
 	if to == s.node.View().Self {
 		return s.await(s.submit(r), timeout)
 	}
-	ctx, cancel := context.WithTimeout(s.life, timeout)
+	ctx, cancel := context.WithTimeout(s.lifetime, timeout)
 	defer cancel()
 	return s.node.Send(ctx, to, stepCommand(r)).response(r)
 }
@@ -496,7 +496,7 @@ func (s *Service) await(answer <-chan txn.Response, timeout time.Duration) txn.R
 	case got := <-answer:
 		return got
 	case <-time.After(timeout):
-	case <-s.life.Done():
+	case <-s.lifetime.Done():
 	}
 	return txn.Response{Status: txn.Lost}
 }

@@ -76,14 +76,14 @@ type Delivery struct {
 // Service is safe for concurrent use.
 type Service struct {
 	// Immutable after Attach.
-	node    Node
-	store   *store.Store
-	disp    *dispatch.Dispatcher
-	planner *plan.Planner
-	origin  uint64
-	epoch   time.Time // origin of the machines' clock
-	life    context.Context
-	stop    context.CancelFunc
+	node     Node
+	store    *store.Store
+	disp     *dispatch.Dispatcher
+	planner  *plan.Planner
+	origin   uint64
+	epoch    time.Time // origin of the machines' clock
+	lifetime context.Context
+	stop     context.CancelFunc
 
 	running  runGroup
 	attempts atomic.Uint64
@@ -118,7 +118,7 @@ func New(n Node, s *store.Store) *Service {
 	_, _ = rand.Read(origin[:]) // never fails
 	v := &Service{node: n, store: s, origin: binary.BigEndian.Uint64(origin[:]), epoch: time.Now(), resume: make(chan struct{}, 1)}
 	v.active = make(chan struct{}, 1)
-	v.life, v.stop = context.WithCancel(context.Background())
+	v.lifetime, v.stop = context.WithCancel(context.Background())
 	return v
 }
 

@@ -86,7 +86,7 @@ func (s *Service) SetTerm(number uint64) {
 	}
 	t := &term{s: s, number: number, exec: s.disp.NewExecutor(), commits: map[chan struct{}]struct{}{}}
 	t.holds, t.homes, t.watches = map[txn.ID]*dispatch.Hold{}, map[txn.ID]*dispatch.Hold{}, map[txn.ID][]watch{}
-	t.ctx, t.end = context.WithCancel(s.life)
+	t.ctx, t.end = context.WithCancel(s.lifetime)
 	t.requests = map[*txn.Request]func(txn.Response){}
 	t.epoch = rand.Uint64()
 	t.status.Store(new(Status))

@@ -146,11 +146,11 @@ func (c *Mode) endpointRerouted(old, now *topology.View) {
 
 // Drain lets the requests in transit finish before the server stops. The links to this node close meanwhile, because two
 // stopping nodes may each hold a request of the other.
-func (c *Mode) Drain(ctx context.Context, patience time.Duration) {
+func (c *Mode) Drain(ctx context.Context, timeout time.Duration) {
 	if c.srv == nil { // node.New failed before Attach
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, max(patience, minDrainTime))
+	ctx, cancel := context.WithTimeout(ctx, max(timeout, minDrainTime))
 	defer cancel()
 	c.srv.StopAccepting()
 	var links sync.WaitGroup

@@ -55,7 +55,7 @@ func (f *formationDriver) status() formation.Status {
 	if st := f.published.Load(); st != nil {
 		return *st
 	}
-	return formation.Status{State: formation.Forming, Reason: "the node is starting", Stray: f.store.TotalKeys() > 0}
+	return formation.Status{State: formation.Forming, Reason: "the node is starting", UnclaimedKeys: f.store.TotalKeys() > 0}
 }
 
 func (f *formationDriver) fields() []topology.Field {

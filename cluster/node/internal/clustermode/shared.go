@@ -35,8 +35,8 @@ import (
 
 // This file connects the cluster's shared users, libraries and settings to the node. sharedcommands.go changes them.
 
-// loginPatience is how long a new connection waits for the node to catch up, before its login is refused.
-const loginPatience = 2 * time.Second
+// loginTimeout is how long a new connection waits for the node to catch up, before its login is refused.
+const loginTimeout = 2 * time.Second
 
 // sharedState is the node's shared.Host.
 type sharedState struct {
@@ -179,7 +179,7 @@ func (s *sharedState) Changed(old, now shared.Status) {
 	}
 	switch {
 	case now.CatchingUp && !old.CatchingUp:
-		s.disp.SuspendLogins(loginPatience, s.mayLogInEarly)
+		s.disp.SuspendLogins(loginTimeout, s.mayLogInEarly)
 	case old.CatchingUp && !now.CatchingUp:
 		if s.wasOpen {
 			s.closeEarlyLogins(now.State)

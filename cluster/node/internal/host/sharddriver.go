@@ -47,7 +47,7 @@ func (d *ShardDriver) NextSeq() uint64 { return d.samples.Add(1) }
 // Filling reports whether the data set is being loaded, in place or beside the old data.
 func (d *ShardDriver) Filling() bool {
 	a := d.State().Admission
-	return a.Loading || a.LoadingAside
+	return a.Loading || a.LoadingInBackground
 }
 
 // Partial reports whether the node has isolated incomplete data, which it must not serve or save. See shard.HoldPartial.

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// lookupPatience is how long a survey waits for a lookup that it has started.
-const lookupPatience = time.Second
+// lookupTimeout is how long a survey waits for a lookup that it has started.
+const lookupTimeout = time.Second
 
 var errLookupPending = errors.New("the name server has not answered yet")
 
@@ -51,7 +51,7 @@ func (n *Names) refresh(ctx context.Context, entries []Entry) {
 		}
 		if x.done == nil {
 			x.done = make(chan struct{})
-			x.overdue = time.Now().Add(lookupPatience)
+			x.overdue = time.Now().Add(lookupTimeout)
 			go n.lookUp(ctx, e.Host, x)
 		}
 	}

@@ -32,12 +32,12 @@ const (
 
 // The fields that a node with cluster-seeds adds to CLUSTER INFO.
 const (
-	fieldState    = "cluster_formation_state"
-	fieldShards   = "cluster_formation_shards"
-	fieldReplicas = "cluster_formation_replicas"
-	fieldReason   = "cluster_formation_reason"
-	fieldReplaces = "cluster_formation_replaces"
-	fieldStray    = "cluster_formation_stray_keys"
+	fieldState         = "cluster_formation_state"
+	fieldShards        = "cluster_formation_shards"
+	fieldReplicas      = "cluster_formation_replicas"
+	fieldReason        = "cluster_formation_reason"
+	fieldReplaces      = "cluster_formation_replaces"
+	fieldUnclaimedKeys = "cluster_formation_stray_keys"
 )
 
 // Fields renders a status for CLUSTER INFO.
@@ -53,8 +53,8 @@ func Fields(st formation.Status, shape formation.Shape) []topology.Field {
 	if !st.Replaces.IsZero() {
 		fields = append(fields, topology.Field{Name: fieldReplaces, Value: st.Replaces.String()})
 	}
-	if st.Stray {
-		fields = append(fields, topology.Field{Name: fieldStray, Value: "1"})
+	if st.UnclaimedKeys {
+		fields = append(fields, topology.Field{Name: fieldUnclaimedKeys, Value: "1"})
 	}
 	return fields
 }
@@ -172,7 +172,7 @@ func parseReport(nodesText, infoText string, caller bus.NodeID) (r formation.Rep
 		return r, errors.New("it is not a Sextant node")
 	}
 	r.Cluster, r.Formed, r.Serving, r.State = info["cluster_id"], voters != "0", info["cluster_state"] == "ok", formation.State(info[fieldState])
-	r.Stray = info[fieldStray] == "1"
+	r.UnclaimedKeys = info[fieldUnclaimedKeys] == "1"
 	r.Shape.Shards, _ = strconv.Atoi(info[fieldShards])
 	r.Shape.Replicas, _ = strconv.Atoi(info[fieldReplicas])
 	nodes, err := nodelist.Parse(nodesText)

@@ -97,10 +97,10 @@ func TestSlowLookupFinishesAndDelaysNoOtherName(t *testing.T) {
 			require.Equal(t, wantHosts, hosts)
 			require.Equal(t, wantTime, time.Since(began))
 		}
-		survey(lookupPatience, "slow", "127.0.0.1")
+		survey(lookupTimeout, "slow", "127.0.0.1")
 		survey(0, "slow", "127.0.0.1")
 		time.Sleep(20 * time.Second)
-		survey(lookupPatience, "127.0.0.2", "127.0.0.1")
+		survey(lookupTimeout, "127.0.0.2", "127.0.0.1")
 		ips["fast"] = netip.MustParseAddr("127.0.0.3")
 		survey(0, "127.0.0.2", "127.0.0.3")
 	})

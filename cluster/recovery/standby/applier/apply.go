@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// patience bounds each wait of a batch, and pollInterval paces those without a signal: for a pause, a hold or backpressure.
-	patience, pollInterval = 5 * time.Second, time.Millisecond
+	// waitLimit bounds each wait of a batch, and pollInterval paces those without a signal: for a pause, a hold or backpressure.
+	waitLimit, pollInterval = 5 * time.Second, time.Millisecond
 	// flushKeys is about how many keys a flush visits in one lock hold.
 	flushKeys = 256
 )
@@ -79,7 +79,7 @@ func (s *Service) apply(b *standby.Batch, payload []byte) ([]byte, error) {
 	if replies, err := s.run(p); err != nil || len(replies) > 0 {
 		return replies, err
 	}
-	ctx, cancel := context.WithTimeout(s.life, patience)
+	ctx, cancel := context.WithTimeout(s.lifetime, waitLimit)
 	defer cancel()
 	if !s.deps.Commit(ctx) {
 		return nil, errors.New("the batch is not committed yet")
@@ -197,8 +197,8 @@ func (s *Service) delays(slots *slot.Set) bool {
 }
 
 func (s *Service) retry(attempt func() error) error {
-	for end := time.Now().Add(patience); ; time.Sleep(pollInterval) {
-		if err := attempt(); err != errDelayed || s.life.Err() != nil || time.Now().After(end) {
+	for end := time.Now().Add(waitLimit); ; time.Sleep(pollInterval) {
+		if err := attempt(); err != errDelayed || s.lifetime.Err() != nil || time.Now().After(end) {
 			return err
 		}
 	}
@@ -227,7 +227,7 @@ func (s *Service) flush(b *standby.Batch) (err error) {
 				err = s.unit(b, &only, &only, func(c *command.Ctx) error {
 					c.Txn.SelectDB(db)
 					cursor = unlinkSome(c, f, at, cursor)
-					return s.life.Err()
+					return s.lifetime.Err()
 				})
 			}
 		}

@@ -101,7 +101,7 @@ func (s *Service) background(c *command.Ctx, work func() ([]byte, error)) {
 func (s *Service) afterApproval(c *command.Ctx, work func() ([]byte, error)) {
 	approve := s.deps.Approval(c)
 	s.background(c, func() ([]byte, error) {
-		if refusal := approve(s.life); refusal != "" {
+		if refusal := approve(s.lifetime); refusal != "" {
 			return nil, refusal
 		}
 		return work()
@@ -118,7 +118,7 @@ func (s *Service) swap(next standby.Role) ([]byte, error) {
 	}
 	var waits atomic.Bool
 	swap := standby.Swap(s.cluster(), p.Role, next)
-	outcome := s.deps.Change(s.life, func(d *shared.Draft) []byte {
+	outcome := s.deps.Change(s.lifetime, func(d *shared.Draft) []byte {
 		waits.Store(standby.MustWait(d.State, next))
 		return swap(d)
 	})
@@ -134,7 +134,7 @@ func (s *Service) setIndexes(b *standby.Batch, definitions []byte) error {
 	} else if indexes.Len() == 0 {
 		definitions = nil
 	}
-	outcome := s.deps.Change(s.life, func(d *shared.Draft) []byte {
+	outcome := s.deps.Change(s.lifetime, func(d *shared.Draft) []byte {
 		if err := standby.SetIndexes(d, s.RoleIn(d.State), b, string(definitions)); err != nil {
 			return []byte(err.Error())
 		}

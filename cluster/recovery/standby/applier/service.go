@@ -25,8 +25,8 @@ import (
 )
 
 const (
-	// problemLife is how long a follower's report counts as current.
-	problemLife = time.Minute
+	// problemTTL is how long a follower's report counts as current.
+	problemTTL = time.Minute
 	// restoreEvery paces the attempts to restore a role that the shared state has lost.
 	restoreEvery = time.Second
 )
@@ -57,10 +57,10 @@ type Deps struct {
 // Service is safe for concurrent use.
 type Service struct {
 	// Immutable after Attach.
-	deps Deps
-	disp *dispatch.Dispatcher
-	life context.Context
-	stop context.CancelFunc
+	deps     Deps
+	disp     *dispatch.Dispatcher
+	lifetime context.Context
+	stop     context.CancelFunc
 
 	applied stat.Counter
 
@@ -84,7 +84,7 @@ type Service struct {
 // New returns a Service. Attach must precede all other calls.
 func New(d Deps) *Service {
 	s := &Service{deps: d}
-	s.life, s.stop = context.WithCancel(context.Background())
+	s.lifetime, s.stop = context.WithCancel(context.Background())
 	return s
 }
 
@@ -117,7 +117,7 @@ func (s *Service) update(change func()) {
 
 // restoreRole proposes the journaled role until the node's copy of the shared state has it.
 func (s *Service) restoreRole() {
-	for s.life.Err() == nil {
+	for s.lifetime.Err() == nil {
 		s.mu.Lock()
 		journaled := s.mu.progress.Role
 		outdated := standby.Outdated(s.cluster(), s.mu.accepted, journaled)
@@ -126,10 +126,10 @@ func (s *Service) restoreRole() {
 		if !outdated {
 			return
 		}
-		s.deps.Change(s.life, standby.Swap(s.cluster(), journaled, standby.Role{})) // the next round sees the result
+		s.deps.Change(s.lifetime, standby.Swap(s.cluster(), journaled, standby.Role{})) // the next round sees the result
 		select {
 		case <-time.After(restoreEvery):
-		case <-s.life.Done():
+		case <-s.lifetime.Done():
 		}
 	}
 }
@@ -265,7 +265,7 @@ func (s *Service) report() health.Standby {
 	if role.Writable() {
 		return r
 	}
-	if time.Since(s.mu.problemAt) < problemLife {
+	if time.Since(s.mu.problemAt) < problemTTL {
 		r.Problem = s.mu.problem
 	}
 	if v := s.deps.View(); v.Primary != v.Me { // a replica has no positions during a full sync
@@ -281,7 +281,7 @@ func (s *Service) report() health.Standby {
 func (s *Service) differingSettings() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.mu.role.Writable() || time.Since(s.mu.settingsAt) >= problemLife {
+	if s.mu.role.Writable() || time.Since(s.mu.settingsAt) >= problemTTL {
 		return ""
 	}
 	return s.mu.settings

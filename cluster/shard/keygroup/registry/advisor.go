@@ -60,8 +60,8 @@ func (a *Advisor) note(name string, k kind, keys [][]byte) (_ script, first bool
 			if s.kind != k {
 				continue
 			}
-			_, stray := s.usage.Stray(g)
-			if stray && s.name == name || !stray && s.usage.Covers(keys) && !s.usage.Grouped(g) {
+			_, unprefixed := s.usage.Unprefixed(g)
+			if unprefixed && s.name == name || !unprefixed && s.usage.Covers(keys) && !s.usage.Grouped(g) {
 				return s, false
 			}
 			if s.name == name {

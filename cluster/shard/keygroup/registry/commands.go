@@ -81,7 +81,7 @@ func (s *Service) del(c *command.Ctx) {
 func (s *Service) changeAndReply(c *command.Ctx, edit func(*slot.Groups) (*slot.Groups, error), moveTo string) {
 	approve, ticket := s.deps.Approval(c), c.Park(command.Park{})
 	s.deps.Spawn(func() {
-		if refusal := approve(s.life); refusal != "" {
+		if refusal := approve(s.lifetime); refusal != "" {
 			ticket.Finish(func(w *resp.Writer) { w.Error(refusal) })
 			return
 		}

@@ -93,7 +93,7 @@ func (w *worker) record(move keygroup.Move, valid func() bool) (done bool) {
 
 // during returns a context that ends with the step of state, or after the timeout of its change.
 func (w *worker) during(state keygroup.State) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithTimeout(w.life, state.Change.Timeout())
+	ctx, cancel := context.WithTimeout(w.lifetime, state.Change.Timeout())
 	w.deps.Spawn(func() {
 		defer cancel()
 		for m, changed := w.read(); m.Known().Seq == state.Seq; m, changed = w.read() {
@@ -113,7 +113,7 @@ func (w *worker) offerKeys(state keygroup.State) keygroup.Op {
 	defer cancel()
 	move, v := state.Move(), w.deps.View()
 	shard, found := v.Shard.String(), keygroup.Inspection{Inherited: !w.deps.Store.Groups().Equal(move.From)}
-	w.regrouping.Each(func(_ int, e store.Entry) { found.Stray = found.Stray || !v.MyShardOwns(move.From.Of(e.Key())) })
+	w.regrouping.Each(func(_ int, e store.Entry) { found.Misplaced = found.Misplaced || !v.MyShardOwns(move.From.Of(e.Key())) })
 	if refusal := state.Change.Judge(v, found); refusal != nil { // before the record, which would have such a key deleted
 		return keygroup.Vote(state.Seq, shard, refusal)
 	}
@@ -178,7 +178,7 @@ func refusalOf(err error) *keygroup.Refusal {
 func (w *worker) sweep(move keygroup.Move) {
 	w.cancelScan()
 	generation := w.deps.Store.Generation()
-	if w.deps.Mover().SweepKeys(w.life, move) == nil &&
+	if w.deps.Mover().SweepKeys(w.lifetime, move) == nil &&
 		w.record(keygroup.Move{}, func() bool { return w.deps.Store.Generation() == generation }) {
 		w.deps.ScheduleSave()
 	}

@@ -133,12 +133,12 @@ func (s *Service) runReporter() {
 			return
 		}
 		if v.Role == topology.RoleReplica && v.Primary >= 0 {
-			ctx, cancel := context.WithTimeout(s.life, reportLasts)
+			ctx, cancel := context.WithTimeout(s.lifetime, reportLasts)
 			_ = s.deps.Report(ctx, v.Nodes[v.Primary].ID, encodeReport(scripts)) // the next report replaces a lost one
 			cancel()
 		}
 		select {
-		case <-s.life.Done():
+		case <-s.lifetime.Done():
 			return
 		case <-tick.C:
 		case <-s.reporter.wake:

@@ -57,10 +57,10 @@ type Deps struct {
 type Service struct {
 	Advisor Advisor
 
-	deps   Deps
-	life   context.Context
-	stop   context.CancelFunc
-	worker *worker // set by Attach
+	deps     Deps
+	lifetime context.Context
+	stop     context.CancelFunc
+	worker   *worker // set by Attach
 
 	reports  reports
 	reporter reporter
@@ -86,7 +86,7 @@ func New(d Deps) *Service {
 	s := &Service{deps: d, Advisor: Advisor{groups: d.Store.Groups}}
 	s.Advisor.scripts.Store(new([]script))
 	s.Advisor.onUndeclared, s.reporter.wake = s.scriptObserved, make(chan struct{}, 1)
-	s.life, s.stop = context.WithCancel(context.Background())
+	s.lifetime, s.stop = context.WithCancel(context.Background())
 	s.mu.changed, s.mu.announced = make(chan struct{}), d.Store.Groups()
 	return s
 }
@@ -223,7 +223,7 @@ func (s *Service) adviseSecondShard(scripts []script) string {
 func (s *Service) submit(op keygroup.Op) (keygroup.Result, error) {
 	v := s.deps.View()
 	m, _ := s.read() // after the view, so that a primary confirms all that it has applied as a replica
-	outcome := s.deps.Change(s.life, m.Edit(v, op))
+	outcome := s.deps.Change(s.lifetime, m.Edit(v, op))
 	if errors.Is(outcome.Err, shared.ErrNoQuorum) || errors.Is(outcome.Err, shared.ErrTooLarge) {
 		return keygroup.Result{}, outcome.Err
 	} else if outcome.Err != nil {
@@ -281,7 +281,7 @@ func (s *Service) change(edit func(*slot.Groups) (*slot.Groups, error), moveTo s
 
 // await reports whether a copy of the machine satisfies done before the timeout.
 func (s *Service) await(timeout time.Duration, done func(*keygroup.Machine) bool) bool {
-	ctx, cancel := context.WithTimeout(s.life, timeout)
+	ctx, cancel := context.WithTimeout(s.lifetime, timeout)
 	defer cancel()
 	for {
 		m, changed := s.read()

@@ -73,12 +73,12 @@ func (s *Service) sleep(changed <-chan struct{}, limit time.Duration) {
 	select {
 	case <-changed:
 	case <-timeout:
-	case <-s.life.Done():
+	case <-s.lifetime.Done():
 	}
 }
 
 func (w *worker) run() {
-	for began := time.Now(); w.life.Err() == nil; {
+	for began := time.Now(); w.lifetime.Err() == nil; {
 		if m, _ := w.read(); m.Inherited() != nil && !w.deps.Loading() && w.deps.Store.TotalKeys() == 0 {
 			w.Clear()
 		}
@@ -137,7 +137,7 @@ func (w *worker) journal(state keygroup.State) bool {
 
 // inspect returns the shard's vote, or false if the node has none yet.
 func (w *worker) inspect(state keygroup.State) (refusal *keygroup.Refusal, done bool) {
-	ctx, cancel := context.WithTimeout(w.life, keygroup.VoteTimeout)
+	ctx, cancel := context.WithTimeout(w.lifetime, keygroup.VoteTimeout)
 	defer cancel()
 	judge := func() bool {
 		refusal = state.Change.Judge(w.deps.View(), w.inspection())
@@ -192,7 +192,7 @@ func (w *worker) cancelScan() {
 func (w *worker) install() {
 	m, _ := w.read()
 	target := m.Stored().Groups
-	if target.Equal(w.deps.Store.Groups()) || !w.scan(target, func() bool { return w.life.Err() == nil }) {
+	if target.Equal(w.deps.Store.Groups()) || !w.scan(target, func() bool { return w.lifetime.Err() == nil }) {
 		return
 	}
 	w.units.Regroup(time.Now().UnixMilli(), w.regrouping, func() {
@@ -205,7 +205,7 @@ func (w *worker) install() {
 // addMissing adds the configured and inherited groups to the cluster. It ends once the cluster has them or refuses them.
 func (s *Service) addMissing() {
 	defer s.update(func(*keygroup.Machine) { s.mu.reserving = false })
-	for attempts := 0; s.life.Err() == nil; {
+	for attempts := 0; s.lifetime.Err() == nil; {
 		_, changed := s.read()
 		v := s.deps.View()
 		switch {

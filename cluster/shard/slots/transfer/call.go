@@ -20,8 +20,8 @@ type call struct {
 	encoded []byte
 	slot    slot.Slot
 
-	groups   *slot.Groups     // set before parse
-	foreseen []value.Foreseen // scratch
+	groups     *slot.Groups     // set before parse
+	prefetched []value.Foreseen // scratch
 }
 
 // parse takes the first command of b. It accepts only writes to keys of one of slots.
@@ -67,11 +67,11 @@ func (c *call) prefetch(t *store.Txn) {
 	}
 	if collection, ok := entry.Object().(value.Warmer); ok {
 		for batch := range slices.Chunk(c.argv[2:], words*value.WarmMost) {
-			c.foreseen = c.foreseen[:0]
+			c.prefetched = c.prefetched[:0]
 			for element := range slices.Chunk(batch, words) {
-				c.foreseen = append(c.foreseen, value.Foreseen{element[0], element[len(element)-1]})
+				c.prefetched = append(c.prefetched, value.Foreseen{element[0], element[len(element)-1]})
 			}
-			collection.Warm(c.foreseen)
+			collection.Warm(c.prefetched)
 		}
 	}
 }

@@ -38,12 +38,12 @@ type cleaner struct {
 	*Engine
 	units *dispatch.Units
 	batch words
-	swept int // keys of stray slots that were deleted and not yet reported
+	swept int // keys of orphaned slots that were deleted and not yet reported
 }
 
 func (e *Engine) runCleaner() {
 	c := &cleaner{Engine: e, units: e.disp.NewUnits()}
-	for e.life.Err() == nil {
+	for e.lifetime.Err() == nil {
 		if e.surveyDue.Swap(false) {
 			c.survey()
 		}
@@ -63,7 +63,7 @@ func (e *Engine) runCleaner() {
 			retry = time.After(cleanSlice)
 		}
 		select {
-		case <-e.life.Done():
+		case <-e.lifetime.Done():
 		case <-e.wake:
 		case <-retry:
 		}
@@ -71,7 +71,7 @@ func (e *Engine) runCleaner() {
 }
 
 // perform does the most urgent part of a plan, and reports whether it made progress. Clients wait for the frozen slots, so those
-// come first. They can read the keys of stray slots but not those of obsolete ones, so the sweep precedes the trim.
+// come first. They can read the keys of orphaned slots but not those of obsolete ones, so the sweep precedes the trim.
 func (c *cleaner) perform(term context.Context, p *slots.Plan) bool {
 	return p.Adopt && c.adopt(term) || c.fence(term, &p.Fence) || c.release(term, &p.Release) ||
 		c.sweep(term, &p.Sweep) || c.trim(term, &p.Trim)
@@ -107,9 +107,9 @@ func (c *cleaner) release(term context.Context, done *slot.Set) bool {
 	return !done.Empty() && c.changeTransit(term, func(_ *store.Txn, t *topology.Transit) error { t.Release(done); return nil }) == nil
 }
 
-// sweep deletes keys of stray slots. Clients could see them, so each deletion is a keyspace event.
-func (c *cleaner) sweep(term context.Context, stray *slot.Set) bool {
-	emptied, progress := c.deleteKeys(term, stray, func(unit *command.Ctx, s slot.Slot) (int, error) {
+// sweep deletes keys of orphaned slots. Clients could see them, so each deletion is a keyspace event.
+func (c *cleaner) sweep(term context.Context, orphaned *slot.Set) bool {
+	emptied, progress := c.deleteKeys(term, orphaned, func(unit *command.Ctx, s slot.Slot) (int, error) {
 		keys := deleteSome(unit, s, &c.batch)
 		for _, key := range keys {
 			unit.Notify(command.EventGeneric, "del", key)
@@ -142,7 +142,7 @@ func (c *cleaner) trim(term context.Context, obsolete *slot.Set) bool {
 // each lock hold. It waits for the backlog of the search indexes like any writer, but only until the end of the slice, because frozen
 // slots may need the cleaner. progress is false if there are no slots or a step was refused.
 func (c *cleaner) deleteKeys(term context.Context, from *slot.Set, step func(*command.Ctx, slot.Slot) (int, error)) (emptied slot.Set, progress bool) {
-	slice, cancel := context.WithTimeout(c.life, cleanSlice)
+	slice, cancel := context.WithTimeout(c.lifetime, cleanSlice)
 	defer cancel()
 	for s := range from.All {
 		for only, deleted := oneSlot(s), 1; deleted > 0; runtime.Gosched() {

@@ -27,7 +27,7 @@ func TestCleanerWaitsForABacklogUntilItsSliceEnds(t *testing.T) {
 	require.NoError(t, err)
 	disp := dispatch.New(dispatch.Options{Table: testTable(t), Store: keys, ACL: acl.NewList()})
 	disp.SetBacklog(endlessBacklog{})
-	c := cleaner{Engine: &Engine{Deps: Deps{Groups: changingGroups{}}, disp: disp, life: t.Context()}, units: disp.NewUnits()}
+	c := cleaner{Engine: &Engine{Deps: Deps{Groups: changingGroups{}}, disp: disp, lifetime: t.Context()}, units: disp.NewUnits()}
 	emptied, progress := c.deleteKeys(t.Context(), &allSlots, nil)
 	require.True(t, progress, "the cleaner attempted a step")
 	require.True(t, emptied.Empty())

@@ -344,7 +344,7 @@ func (e *Engine) acceptRequest(c *command.Ctx, id bus.NodeID, peer string, serve
 	e.serving.Add(1)
 	e.workers.Go(func() {
 		defer e.serving.Add(-1)
-		l := e.accept(e.life, id, peer, d.Conn, d.Unread, d.Unsent)
+		l := e.accept(e.lifetime, id, peer, d.Conn, d.Unread, d.Unsent)
 		e.hangUp(l, serve(l))
 	})
 }

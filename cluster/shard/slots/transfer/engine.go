@@ -124,7 +124,7 @@ const (
 	Recovering
 	NotStored // the job continues although Peer does not have the move on disk
 	ExportLogFailed
-	Swept       // the keys of stray slots were deleted
+	Swept       // the keys of orphaned slots were deleted
 	ClaimFailed // unassigned slots have keys here, and remain unassigned
 )
 
@@ -162,15 +162,15 @@ type Engine struct {
 	cluster Cluster
 	disp    *dispatch.Dispatcher
 
-	life    context.Context
-	stop    context.CancelCauseFunc
-	workers sync.WaitGroup
-	turn    chan struct{}        // capacity 1; held by the running export
-	wake    chan struct{}        // capacity 1; the cleaner may have work
-	feed    atomic.Pointer[feed] // of the running export
-	log     exportLog
-	serving atomic.Int32 // requests of the primary to this replica, and of a target for keys
-	ticker  ticker
+	lifetime context.Context
+	stop     context.CancelCauseFunc
+	workers  sync.WaitGroup
+	turn     chan struct{}        // capacity 1; held by the running export
+	wake     chan struct{}        // capacity 1; the cleaner may have work
+	feed     atomic.Pointer[feed] // of the running export
+	log      exportLog
+	serving  atomic.Int32 // requests of the primary to this replica, and of a target for keys
+	ticker   ticker
 
 	loadReported atomic.Bool // ClaimLoaded has returned
 	surveyDue    atomic.Bool
@@ -195,8 +195,8 @@ type Engine struct {
 func New(d Deps) *Engine {
 	e := &Engine{Deps: d, turn: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
 	e.log.wake = make(chan struct{}, 1)
-	e.life, e.stop = context.WithCancelCause(context.Background())
-	e.term, e.endTerm = context.WithCancelCause(e.life)
+	e.lifetime, e.stop = context.WithCancelCause(context.Background())
+	e.term, e.endTerm = context.WithCancelCause(e.lifetime)
 	e.endTerm(protocol.ErrDemoted)
 	return e
 }
@@ -235,7 +235,7 @@ func (e *Engine) changeTerm(term uint64) (changed bool) {
 	e.endTerm(protocol.ErrDemoted)
 	e.termNumber = term
 	if term != 0 {
-		e.term, e.endTerm = context.WithCancelCause(e.life)
+		e.term, e.endTerm = context.WithCancelCause(e.lifetime)
 	}
 	e.table.Reset()
 	if logged := e.table.Logged(); !logged.Empty() {
@@ -401,8 +401,8 @@ func (e *Engine) performCommon(ctx context.Context, j *job, a protocol.Action) e
 	case protocol.Fence:
 		return e.ask(core.Admin{Kind: core.AdminFenceSlots})
 	case protocol.Backoff:
-		sleep.For(e.life, retryInterval)
-		return context.Cause(e.life)
+		sleep.For(e.lifetime, retryInterval)
+		return context.Cause(e.lifetime)
 	}
 	panic(fmt.Sprintf("transfer: unexpected operation %d", a.Op))
 }

@@ -139,7 +139,7 @@ func (e *Engine) writeExports() error {
 
 // runExportLog keeps the log current. It polls while the log exists, because saves and replication do not signal their progress.
 func (e *Engine) runExportLog() {
-	for failing := false; e.life.Err() == nil; {
+	for failing := false; e.lifetime.Err() == nil; {
 		e.yieldToPrimary()
 		err := e.writeExports()
 		if err != nil && !failing {
@@ -153,7 +153,7 @@ func (e *Engine) runExportLog() {
 		}
 		e.log.mu.Unlock()
 		select {
-		case <-e.life.Done():
+		case <-e.lifetime.Done():
 		case <-e.log.wake:
 		case <-poll:
 		}

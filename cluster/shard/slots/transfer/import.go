@@ -131,9 +131,9 @@ func (m *importer) perform(a protocol.Action) (err error) {
 		m.endAttempt()
 		m.hangUp(m.link, a.Err)
 	case protocol.AwaitDecision:
-		patience, cancel := context.WithTimeout(m.life, retryInterval)
+		timeout, cancel := context.WithTimeout(m.lifetime, retryInterval)
 		defer cancel()
-		err = m.awaitMap(patience, a.Version)
+		err = m.awaitMap(timeout, a.Version)
 	default:
 		err = m.performCommon(ctx, m.job, a)
 	}

@@ -69,7 +69,7 @@ func (e *Engine) Clear() {
 // inheritMarks returns once the marks are in force. Until then the replica must not apply or acknowledge what follows them.
 // The agent refuses a command when its queue is full, and does not signal when there is room.
 func (e *Engine) inheritMarks(marks *topology.Marks) error {
-	return await(e.life, func() bool { return e.cluster.InheritMarks(marks) })
+	return await(e.lifetime, func() bool { return e.cluster.InheritMarks(marks) })
 }
 
 // DiscardCopy is Ledger.DiscardCopy for the slots that this shard owns.
@@ -102,7 +102,7 @@ func (e *Engine) storeWhenIdle() {
 	}
 	e.ticker.storedFor = changedAt
 	if e.Files.Logged() {
-		e.spawn(func() error { return e.Files.Store(e.life) }) // the persistence layer logs a failure
+		e.spawn(func() error { return e.Files.Store(e.lifetime) }) // the persistence layer logs a failure
 	} else {
 		e.Files.ScheduleSave()
 	}

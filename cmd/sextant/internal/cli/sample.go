@@ -49,7 +49,7 @@ func (s *Session) period() time.Duration { return cmp.Or(max(s.opts.Interval, 0)
 // Latency prints the minimum, maximum and mean round-trip time in milliseconds, and the number of samples. In the standard format it
 // updates one line until ctx ends. In the others it prints once, after one period.
 func (s *Session) Latency(ctx context.Context) error {
-	const betweenPings, patience = 10 * time.Millisecond, time.Minute
+	const betweenPings, timeout = 10 * time.Millisecond, time.Minute
 	live, format := s.opts.Style.Format == Standard, "%d %d %.2f %d\n"
 	switch s.opts.Style.Format {
 	case Standard:
@@ -63,7 +63,7 @@ func (s *Session) Latency(ctx context.Context) error {
 	end := time.Now().Add(s.period())
 	if !live { // a script must not wait indefinitely for a server that has stopped
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, end.Add(patience))
+		ctx, cancel = context.WithDeadline(ctx, end.Add(timeout))
 		defer cancel()
 	}
 	var least, most, total, n int64 = math.MaxInt64, 0, 0, 0

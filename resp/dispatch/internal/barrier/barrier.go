@@ -45,10 +45,10 @@ type Barrier struct {
 
 	mu struct {
 		sync.Mutex
-		patience *time.Timer // runs while commands wait for a load
-		pause    pause
-		holds    holdTable
-		moving   MovingKeys
+		waitTimer *time.Timer // runs while commands wait for a load
+		pause     pause
+		holds     holdTable
+		moving    MovingKeys
 
 		queue waitQueue
 		// retrying counts the commands that a hold has released and that have not run yet; see MayHold.
@@ -136,7 +136,7 @@ func (b *Barrier) Blocks(p *Probe) bool {
 // activeLocked returns those of p's reasons that are active, and the first slot whose holds delay the command.
 func (b *Barrier) activeLocked(p *Probe) (active Reasons, held slot.Slot) {
 	m := &b.mu
-	active = LoadReasons.When(m.patience != nil) | m.pause.active() | m.holds.anySlot() |
+	active = LoadReasons.When(m.waitTimer != nil) | m.pause.active() | m.holds.anySlot() |
 		b.throttles.Load().OnKeys() | KeyMoving.When(p.Reasons&KeyMoving != 0 && p.UsesKey(m.moving))
 	if p.Reasons&migrationReasons != 0 {
 		active |= p.Throttles.On(p.Slots[0])

@@ -9,26 +9,26 @@ import (
 // Redis does not read requests during a short load, so its clients never see LOADING for a small data set. To match that, commands
 // wait at the beginning of a load: at startup, in a full sync and in DEBUG RELOAD.
 
-// beginPatienceLocked opens gate.Fresh after patience, unless the load ends first.
-func (b *Barrier) beginPatienceLocked(patience time.Duration) {
+// startLoadTimerLocked opens gate.Fresh after waitTimer, unless the load ends first.
+func (b *Barrier) startLoadTimerLocked(timeout time.Duration) {
 	var t *time.Timer
-	t = time.AfterFunc(patience, func() {
+	t = time.AfterFunc(timeout, func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		if b.mu.patience == t {
+		if b.mu.waitTimer == t {
 			b.gates.Set(gate.Fresh, false)
-			b.endPatienceLocked()
+			b.stopLoadTimerLocked()
 		}
 	})
-	b.mu.patience = t
+	b.mu.waitTimer = t
 }
 
-// endPatienceLocked retries the commands that wait for a load.
-func (b *Barrier) endPatienceLocked() {
-	if b.mu.patience == nil {
+// stopLoadTimerLocked retries the commands that wait for a load.
+func (b *Barrier) stopLoadTimerLocked() {
+	if b.mu.waitTimer == nil {
 		return
 	}
-	b.mu.patience.Stop()
-	b.mu.patience = nil
+	b.mu.waitTimer.Stop()
+	b.mu.waitTimer = nil
 	b.wakeLocked(loadChanged)
 }

@@ -158,7 +158,7 @@ func (b *Barrier) retryPausedLocked() {
 
 // SwapGates gives the gates in mask the values in closed, and replaces the holders, in one atomic step. It then
 // retries the commands that waited for the old state.
-func (b *Barrier) SwapGates(mask, closed gate.Set, holds Holder, patience time.Duration) {
+func (b *Barrier) SwapGates(mask, closed gate.Set, holds Holder, timeout time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	old, p := b.gates.Closed(), &b.mu.pause
@@ -182,10 +182,10 @@ func (b *Barrier) SwapGates(mask, closed gate.Set, holds Holder, patience time.D
 	}
 	b.gates.Replace(mask, closed) // the gates outside mask change without b.mu
 	if loadDiffers {
-		b.endPatienceLocked()
+		b.stopLoadTimerLocked()
 	}
 	if loadBegan {
-		b.beginPatienceLocked(patience)
+		b.startLoadTimerLocked(timeout)
 	}
 	if released {
 		b.retryPausedLocked()

@@ -24,7 +24,7 @@ const (
 	Protected
 	Pause
 	Busy
-	Aside
+	BackgroundLoad
 	Redirect
 	Moving
 	Fresh
@@ -34,7 +34,7 @@ const (
 	Standby
 
 	// Loads are the gates of which one is closed during a load.
-	Loads = Loading | Aside
+	Loads = Loading | BackgroundLoad
 )
 
 // LevelBits say how far the cluster's feature level is below the latest, so that they are zero unless a member is older.

@@ -10,10 +10,10 @@ import (
 
 // Eviction sends notices to listeners: invalidations to tracking clients, and events to subscribers. They are working memory.
 const (
-	// Eviction that can wait pauses when it is noticeWindow bytes ahead of the listeners, for at most noticePatienceNs.
-	noticeWindow     = 2 << 20
-	noticePatienceNs = 200e6
-	noticePollNs     = 1e6 // the listeners' loops do not signal their progress
+	// Eviction that can wait pauses when it is noticeWindow bytes ahead of the listeners, for at most noticeTimeoutNs.
+	noticeWindow    = 2 << 20
+	noticeTimeoutNs = 200e6
+	noticePollNs    = 1e6 // the listeners' loops do not signal their progress
 
 	minPushLimit = 32 << 20 // for subscribers without a hard output limit
 )
@@ -42,7 +42,7 @@ func (o *overrun) lasted(holds bool, nowNs, limitNs int64) bool {
 // congested reports whether eviction should wait for the listeners.
 func (f *noticeFlow) congested(unsent, nowNs int64) bool {
 	f.stalled = min(f.stalled, unsent)
-	if f.pause.lasted(unsent > f.stalled+noticeWindow, nowNs, noticePatienceNs) {
+	if f.pause.lasted(unsent > f.stalled+noticeWindow, nowNs, noticeTimeoutNs) {
 		f.stalled = unsent
 	}
 	return f.pause.active
