@@ -1,6 +1,6 @@
 module github.com/sextantdb/sextant/scripts/vectorgen
 
-go 1.27
+go 1.27.5
 
 require github.com/mmcloughlin/avo v0.6.0
 
