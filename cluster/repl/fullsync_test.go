@@ -2,7 +2,6 @@ package repl
 
 import (
 	"bytes"
-	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -32,7 +31,7 @@ func TestOnlyFilesThatStayAreSyncedInSteps(t *testing.T) {
 	for _, c := range []struct{ directive, keep, want bool }{{true, true, true}, {true, false, false}, {false, true, false}} {
 		f, err := createRDB(disk.OS{}, &Options{TempDir: t.TempDir(), IncrementalSync: c.directive}, "test", c.keep)
 		require.NoError(t, err)
-		_, plain := f.out.(*os.File)
+		plain := f.out == f.RandomFile
 		require.Equal(t, c.want, !plain, "%+v", c)
 		require.NoError(t, f.Close())
 	}
