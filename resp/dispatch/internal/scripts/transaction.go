@@ -56,6 +56,9 @@ func (s *Runner) confineToUnit(cmd *command.Command, argv [][]byte) resp.Error {
 	if s.unit.Intercept != nil {
 		return ""
 	}
+	if s.rules.ReadOnlyCall && changesNode(cmd, argv) { // s.caller.Reader is not set in a unit, and an intent does not store Reader
+		return s.errReadOnly()
+	}
 	if cmd.Flags&command.WholeDB != 0 {
 		return s.outsideKeyspace(cmd, argv)
 	}
