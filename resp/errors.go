@@ -562,11 +562,6 @@ func ErrConfigSet(name, why string) Error {
 // ErrUnknownNode refuses a CLUSTER command about a node nobody knows.
 func ErrUnknownNode(id string) Error { return oneLine("ERR Unknown node " + id) }
 
-// ErrNoInSync refuses a write in strict mode.
-func ErrNoInSync(inSync, want int) Error {
-	return Error(fmt.Sprintf("NOINSYNC %d of %d in-sync replicas", inSync, want))
-}
-
 // Errorf builds an error for texts that one command alone has. The format must not contain a prefix other than "ERR "
 // that it means to keep; line ends become spaces.
 func Errorf(format string, args ...any) Error { return oneLine(fmt.Sprintf(format, args...)) }

@@ -8,7 +8,9 @@ func (e *Engine) GoodReplicas() int {
 	if o.MinReplicas == 0 || o.MinReplicasMaxLag == 0 {
 		return 0
 	}
-	return e.asPrimary.goodReplicas(o)
+	e.asPrimary.mu.Lock()
+	defer e.asPrimary.mu.Unlock()
+	return e.asPrimary.goodLocked(o)
 }
 
 // Primary is whom we follow, "" when nobody.

@@ -112,12 +112,6 @@ func (e *primarySide) pauseFeed(on bool) {
 	}
 }
 
-func (e *primarySide) goodReplicas(o *Options) int {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.goodLocked(o)
-}
-
 // cron does the periodic work. pingWhilePaused is failover.pings.
 func (e *primarySide) cron(now int64, pingWhilePaused bool) {
 	o := e.opts.Load()

@@ -147,13 +147,22 @@ func CompactLen(t Type, enc Encoding, payload []byte) int {
 	return t.descriptor().compactLen(enc, payload)
 }
 
+// lowerASCII maps each byte to its lower case. Two lookups are faster than two range tests. Immutable.
+var lowerASCII = func() (table [256]byte) {
+	for c := range table {
+		table[c] = byte(c)
+	}
+	copy(table['A':], table['a':'z'+1])
+	return table
+}()
+
 // EqualFold reports whether a and b are equal if the case of ASCII letters is ignored.
 func EqualFold(a []byte, b string) bool {
 	if len(a) != len(b) {
 		return false
 	}
 	for i, c := range a {
-		if diff := c ^ b[i]; diff != 0 && (diff != 'a'-'A' || (c|diff)-'a' > 'z'-'a') {
+		if lowerASCII[c] != lowerASCII[b[i]] {
 			return false
 		}
 	}
