@@ -108,6 +108,9 @@ func (h *Heap) Size(r Ref) int {
 	return int(classSize[slabOf(r).class])
 }
 
+// Bytes is the block's memory.
+func (h *Heap) Bytes(r Ref) []byte { return unsafe.Slice((*byte)(h.At(r)), h.Size(r)) }
+
 // Alloc returns a block of at least n bytes. Its content is arbitrary.
 func (h *Heap) Alloc(n int) Ref { return h.AllocRoom(n, n) }
 

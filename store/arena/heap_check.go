@@ -126,23 +126,6 @@ func (h *Heap) Resize(r Ref, old, n int) bool {
 	return true
 }
 
-func (h *Heap) Adopt(from *Heap, r Ref, n int) (Ref, bool) {
-	b := from.get(r)
-	if b.asked != n {
-		panic(fmt.Sprintf("arena: block %#x of %d bytes is adopted as one of %d", r, b.asked, n))
-	}
-	if n <= slabMax {
-		return 0, false
-	}
-	size := int64(len(b.block()))
-	delete(from.blocks, r)
-	from.stats.Add(Stats{Blocks: -1, Asked: -int64(n), Block: -size, Slab: -size})
-	h.next += 8
-	h.blocks[h.next] = b
-	h.stats.Add(Stats{Blocks: 1, Asked: int64(n), Block: size, Slab: size})
-	return h.next, true
-}
-
 func (h *Heap) Trim() {}
 
 // Recoverable is zero, because this variant has no slabs.
