@@ -1,5 +1,5 @@
 // Command embedhost runs an embedded cluster in the directory that its argument names, and prints
-// the addresses. SIGTERM shuts it down. Tests compile it against earlier releases.
+// the addresses. SIGTERM shuts it down. scripts/write-stored-data.sh compiles it against a release.
 package main
 
 import (
