@@ -95,7 +95,7 @@ func (s *sites) awaitCopy(mark string) {
 	}
 }
 
-// The base of the archive has the samples and the shared state. Its log has an index, a transaction and more samples.
+// The base of the archive has the datasets and the shared state. Its log has an index, a transaction and more datasets.
 func writeStandby(f *fixture) {
 	s := f.sites()
 	s.active.form()
@@ -104,18 +104,19 @@ func writeStandby(f *fixture) {
 	s.active.fill()
 	archiver := s.follow(s.active, "backup", "saved the base", "--max-pause", "10s")
 	follower := s.follow(s.standby, "restore", "following", "--settings")
-	mustAll(s.endpoint, commands("FT.CREATE docs PREFIX 1 doc SCHEMA title TEXT", "HSET doc title oak", "MSET {a}string a {b}string b {c}string c"))
+	mustAll(s.endpoint, commands("FT.CREATE docs PREFIX 1 doc SCHEMA title TEXT", "HSET doc title oak",
+		"MSET {a}string a {b}string b {c}string c"))
 	for i, tag := range tags {
-		logged := &sample{prefix: tag + "log"}
+		logged := &dataset{prefix: tag + "log"}
 		logged.addTypes(f.version, small)
 		mustAll(s.active.Nodes[i], logged.writes)
 	}
 	s.awaitCopy("written")
 	s.standby.awaitIndex()
 	for i, tag := range tags {
-		logged := &sample{prefix: tag + "log"}
+		logged := &dataset{prefix: tag + "log"}
 		logged.addTypes(f.version, small)
-		f.record(fmt.Sprint("shard", i), append(shardSample(f.version, tag).reads, logged.reads...), s.active.Nodes[i])
+		f.record(fmt.Sprint("shard", i), append(shardData(f.version, tag).reads, logged.reads...), s.active.Nodes[i])
 	}
 	archiver.Kill()
 	follower.Kill()

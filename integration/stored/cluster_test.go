@@ -81,9 +81,9 @@ func (c *cluster) primaryOf(tag string) *proc.Node {
 	return primary
 }
 
-// shardSample has every type. Only the last shard has field expiry, so that a cluster has RDB files of both versions.
-func shardSample(version, tag string) *sample {
-	s := &sample{prefix: tag}
+// shardData has every type. Only the last shard has field expiry, so that a cluster has RDB files of both versions.
+func shardData(version, tag string) *dataset {
+	s := &dataset{prefix: tag}
 	s.addTypes(version, small)
 	if tag == tags[2] {
 		s.addFieldExpiry(small)
@@ -93,10 +93,10 @@ func shardSample(version, tag string) *sample {
 	return s
 }
 
-// fill writes a sample to each shard.
+// fill writes a dataset to each shard.
 func (c *cluster) fill() *cluster {
 	for _, tag := range tags {
-		mustAll(c.primaryOf(tag), shardSample(c.f.version, tag).writes)
+		mustAll(c.primaryOf(tag), shardData(c.f.version, tag).writes)
 	}
 	c.awaitReplicated()
 	return c
@@ -115,7 +115,7 @@ func (c *cluster) awaitReplicated() {
 // recordData records the replies of each shard, and the IDs of the nodes.
 func (c *cluster) recordData() {
 	for i, tag := range tags {
-		c.f.record(fmt.Sprint("shard", i), shardSample(c.f.version, tag).reads, c.Running()...)
+		c.f.record(fmt.Sprint("shard", i), shardData(c.f.version, tag).reads, c.Running()...)
 	}
 	for _, n := range c.Nodes {
 		c.f.record(fmt.Sprint("node", n.Port), commands("CLUSTER MYID"), n)

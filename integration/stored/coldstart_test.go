@@ -69,8 +69,9 @@ func (f *fixture) tlsCluster() *cluster {
 	const password = "secret"
 	authority := tlstest.New(f.t)
 	files := authority.Files(f.t.TempDir(), "node")
-	c := f.cluster(firstPort, 6, proc.Words(snapshots, "--tls-cert-file", files.Cert, "--tls-key-file", files.Key, "--tls-ca-cert-file", files.CA,
-		"--tls-cluster", "yes", "--tls-replication", "yes", "--requirepass", password, "--masterauth", password)...)
+	c := f.cluster(firstPort, 6, proc.Words(snapshots, "--tls-cert-file", files.Cert, "--tls-key-file", files.Key,
+		"--tls-ca-cert-file", files.CA, "--tls-cluster", "yes", "--tls-replication", "yes",
+		"--requirepass", password, "--masterauth", password)...)
 	c.toolFlags = []string{"--tls", "--cert", files.Cert, "--key", files.Key, "--cacert", files.CA, "-a", password}
 	for _, n := range c.Nodes {
 		n.Client.TLS, n.Client.Password = authority.Config("node"), password
@@ -95,7 +96,9 @@ const keysFile = "nodes.conf.keys"
 
 func writeBusKeys(f *fixture) {
 	c := f.cluster(firstPort, 3, snapshots...).form().fill()
-	c.AwaitAll("has stored the keys of its peers", func(n *proc.Node) bool { return len(strings.Fields(n.ReadFile(keysFile))) == 2*len(c.Nodes) })
+	c.AwaitAll("has stored the keys of its peers", func(n *proc.Node) bool {
+		return len(strings.Fields(n.ReadFile(keysFile))) == 2*len(c.Nodes)
+	})
 	c.recordData()
 	c.Stop(c.Nodes...)
 }
@@ -157,4 +160,3 @@ func readStaleAOF(f *fixture) {
 	slices.Reverse(c.Nodes) // in async mode, a primary does not wait for a replica that starts later
 	c.twice(c.requireHealthyData)
 }
-

@@ -15,7 +15,7 @@ import (
 
 // In the scenarios here, all nodes are killed during an operation.
 
-// openTag is in the first shard, and not in the slot of its sample.
+// openTag is in the first shard, and not in the slot of its dataset.
 const openTag = "{f}"
 
 func writeOpenSlot(f *fixture) {

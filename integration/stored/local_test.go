@@ -34,7 +34,7 @@ func (f *fixture) clientsOf(addrs []string) (nodes []*proc.Node) {
 
 func (f *fixture) fillAndRecord(nodes []*proc.Node) {
 	for i, tag := range tags {
-		s := shardSample(f.version, tag)
+		s := shardData(f.version, tag)
 		primary, _ := ask(nodes, commands("EXISTS "+tag))
 		mustAll(primary, s.writes)
 		f.record(fmt.Sprint("shard", i), s.reads, primary)

@@ -22,9 +22,9 @@ var (
 	plainAOFFiles = dataFiles{"--appendonly", "yes", "--aof-use-rdb-preamble", "no"}
 )
 
-// standaloneSample has small values in database 0 and large ones in database 1.
-func standaloneSample(version, prefix string) *sample {
-	s := &sample{prefix: prefix}
+// standaloneData has small values in database 0 and large ones in database 1.
+func standaloneData(version, prefix string) *dataset {
+	s := &dataset{prefix: prefix}
 	for db, size := range []int{small, large} {
 		s.write(1, fmt.Sprint("SELECT ", db))
 		s.read(fmt.Sprint("SELECT ", db))
@@ -43,7 +43,7 @@ const (
 
 func (d dataFiles) write(f *fixture) {
 	n := f.server(firstPort, d...).Start()
-	base, tail := standaloneSample(f.version, "base"), standaloneSample(f.version, "tail")
+	base, tail := standaloneData(f.version, "base"), standaloneData(f.version, "tail")
 	mustAll(n, base.writes)
 	if f.has("0.4.0") {
 		mustAll(n, commands("FT.CREATE docs PREFIX 1 doc: SCHEMA title TEXT v VECTOR HNSW 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2",

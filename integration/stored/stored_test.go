@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/internal/quiet"
+	"github.com/sextantdb/sextant/integration/internal/sample"
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
@@ -40,6 +41,8 @@ type scenario struct {
 	write  func(*fixture)
 	sameAs string
 	read   func(*fixture)
+	// variant marks a scenario that only starts the file formats of other scenarios in another way. See sampled.
+	variant bool
 }
 
 var scenarios = []scenario{
@@ -53,19 +56,19 @@ var scenarios = []scenario{
 	{name: "sentinel", since: "0.1.0", write: writeSentinel, read: readSentinel},
 
 	{name: "stopped", since: "0.1.0", write: stopped.write, read: stopped.read},
-	{name: "stopped-without-primary", since: "0.1.0", sameAs: "stopped", read: stopped.readWithout(firstPrimary)},
+	{name: "stopped-without-primary", since: "0.1.0", sameAs: "stopped", read: stopped.readWithout(firstPrimary), variant: true},
 	{name: "killed", since: "0.1.0", write: killed.write, read: killed.read},
-	{name: "killed-without-primary", since: "0.1.0", sameAs: "killed", read: killed.readWithout(firstPrimary)},
-	{name: "killed-without-replica", since: "0.1.0", sameAs: "killed", read: killed.readWithout(firstReplica)},
-	{name: "tls", since: "0.1.0", write: writeTLS, read: readTLS},
-	{name: "bus-keys", since: "0.2.0", write: writeBusKeys, read: readBusKeys},
-	{name: "restored-snapshot", since: "0.2.0", write: writeRestoredSnapshot, read: readRestoredSnapshot},
-	{name: "stale-aof", since: "0.2.0", write: writeStaleAOF, read: readStaleAOF},
-	{name: "cluster-up", since: "0.1.0", write: writeClusterUp, read: readClusterUp},
+	{name: "killed-without-primary", since: "0.1.0", sameAs: "killed", read: killed.readWithout(firstPrimary), variant: true},
+	{name: "killed-without-replica", since: "0.1.0", sameAs: "killed", read: killed.readWithout(firstReplica), variant: true},
+	{name: "tls", since: "0.1.0", write: writeTLS, read: readTLS, variant: true},
+	{name: "bus-keys", since: "0.2.0", write: writeBusKeys, read: readBusKeys, variant: true},
+	{name: "restored-snapshot", since: "0.2.0", write: writeRestoredSnapshot, read: readRestoredSnapshot, variant: true},
+	{name: "stale-aof", since: "0.2.0", write: writeStaleAOF, read: readStaleAOF, variant: true},
+	{name: "cluster-up", since: "0.1.0", write: writeClusterUp, read: readClusterUp, variant: true},
 	{name: "embedded", since: "0.2.0", write: writeEmbedded, read: readEmbedded},
 
 	{name: "open-slot", since: "0.1.0", write: writeOpenSlot, read: readOpenSlot},
-	{name: "migration-rdb", since: "0.2.0", write: migrationRDB.write, read: migrationRDB.read},
+	{name: "migration-rdb", since: "0.2.0", write: migrationRDB.write, read: migrationRDB.read, variant: true},
 	{name: "migration-aof", since: "0.2.0", write: migrationAOF.write, read: migrationAOF.read},
 	{name: "export-log", since: "0.3.0", write: writeExportLog, read: readExportLog},
 	{name: "intents", since: "0.3.0", write: writeIntents, read: readIntents},
@@ -75,7 +78,7 @@ var scenarios = []scenario{
 	{name: "shape", since: "0.4.0", write: writeShape, read: readShape},
 
 	{name: "backup", since: "0.2.0", write: writeBackup, read: readBackup},
-	{name: "encrypted-backup", since: "0.4.0", sameAs: "backup", read: readEncryptedBackup},
+	{name: "encrypted-backup", since: "0.4.0", sameAs: "backup", read: readEncryptedBackup, variant: true},
 	{name: "standby", since: "0.4.0", write: writeStandby, read: readStandby},
 	{name: "archive", since: "0.4.0", sameAs: "standby", read: readArchive},
 }
@@ -86,7 +89,7 @@ func (s scenario) folder() string { return cmp.Or(s.sameAs, s.name) }
 func TestMain(m *testing.M) {
 	quiet.RequireForPackage()
 	// The scenarios mostly wait for elections, so more of them than there are CPUs can run at once.
-	if err := flag.Set("test.parallel", "12"); err != nil {
+	if err := flag.Set("test.parallel", "8"); err != nil {
 		panic(err)
 	}
 	proc.Main(m)
@@ -116,6 +119,13 @@ func prepareProcesses(t *testing.T, binary string) {
 
 func archivePath(version string) string { return filepath.Join("testdata", version+".tar.zst") }
 
+// sampled returns the scenarios to run for a release. A sample has all of them for the previous release, and for those before 0.5.0,
+// whose cold starts differ. It omits the variants for the releases in between.
+func sampled(t *testing.T, version string) func(scenario) bool {
+	whole := !sample.Enabled() || !atLeast(version, "0.5.0") || version == proc.PreviousVersion(t)
+	return func(s scenario) bool { return whole || !s.variant }
+}
+
 func TestFilesOfEveryReleaseOpen(t *testing.T) {
 	proc.SkipIfShort(t, "starts clusters")
 	prepareProcesses(t, proc.Binary())
@@ -123,7 +133,7 @@ func TestFilesOfEveryReleaseOpen(t *testing.T) {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			require.FileExists(t, archivePath(version), "scripts/write-stored-data.sh creates the archive of a new release")
-			eachScenario(t, version, func(scenario) bool { return true }, func(t *testing.T, s scenario) {
+			eachScenario(t, version, sampled(t, version), func(t *testing.T, s scenario) {
 				dir := t.TempDir()
 				require.NoError(t, unpack(archivePath(version), s.folder(), dir))
 				s.read(&fixture{t: t, version: version, program: proc.Binary(), dir: dir})

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Sizes of a sample's collections, for their compact and their general encoding.
+// Sizes of a dataset's collections, for their compact and their general encoding.
 const (
 	small = 3
 	large = 600
@@ -17,14 +17,14 @@ const (
 // never is an expiry time in the year 3237, in Unix milliseconds.
 const never = "39999999999999"
 
-// sample has commands that write data, and commands that read all of it back. No reply depends on the time or on a hash order.
-type sample struct {
+// dataset has commands that write data, and commands that read all of it back. No reply depends on the time or on a hash order.
+type dataset struct {
 	prefix        string
 	writes, reads [][]string
 }
 
 // expand replaces @ by the prefix of the keys, and # by i.
-func (s *sample) expand(i int, lines []string) (all [][]string) {
+func (s *dataset) expand(i int, lines []string) (all [][]string) {
 	replacer := strings.NewReplacer("@", s.prefix, "#", strconv.Itoa(i))
 	for _, line := range lines {
 		all = append(all, strings.Fields(replacer.Replace(line)))
@@ -33,16 +33,16 @@ func (s *sample) expand(i int, lines []string) (all [][]string) {
 }
 
 // write repeats the lines, with # from 1 to count.
-func (s *sample) write(count int, lines ...string) {
+func (s *dataset) write(count int, lines ...string) {
 	for i := range count {
 		s.writes = append(s.writes, s.expand(i+1, lines)...)
 	}
 }
 
-func (s *sample) read(lines ...string) { s.reads = append(s.reads, s.expand(0, lines)...) }
+func (s *dataset) read(lines ...string) { s.reads = append(s.reads, s.expand(0, lines)...) }
 
 // addTypes adds a key of every type that the release has.
-func (s *sample) addTypes(version string, size int) {
+func (s *dataset) addTypes(version string, size int) {
 	s.write(size, "APPEND @string \x00\xff#", "INCR @counter", "RPUSH @list e#", "SADD @ints #", "SADD @set m#", "HSET @hash f# v#",
 		"ZADD @zset #.5 m#", "XADD @stream #-1 f v#", "PFADD @hll e#")
 	s.write(1, "PEXPIREAT @hash "+never, "XGROUP CREATE @stream g 0", "XREADGROUP GROUP g c COUNT 2 STREAMS @stream >", "XDEL @stream 3-1")
@@ -71,14 +71,15 @@ func (s *sample) addTypes(version string, size int) {
 }
 
 // addFieldExpiry is separate from addTypes because it raises the version of the RDB file.
-func (s *sample) addFieldExpiry(size int) {
+func (s *dataset) addFieldExpiry(size int) {
 	s.write(size, "HSET @fields f# v#")
 	s.write(1, "HPEXPIREAT @fields "+never+" FIELDS 2 f1 f3")
 	s.read("HLEN @fields", "HMGET @fields f1 f2 f3 f600", "HPEXPIRETIME @fields FIELDS 3 f1 f2 f3")
 }
 
-func (s *sample) addLibrary(name string) {
-	code := fmt.Sprintf("#!lua name=%s\nredis.register_function{function_name='%[1]s', callback=function() return 7 end, flags={'no-writes'}}", name)
+func (s *dataset) addLibrary(name string) {
+	const register = "redis.register_function{function_name='%[1]s', callback=function() return 7 end, flags={'no-writes'}}"
+	code := fmt.Sprintf("#!lua name=%[1]s\n"+register, name)
 	s.writes = append(s.writes, []string{"FUNCTION", "LOAD", "REPLACE", code})
 	s.read("FCALL_RO " + name + " 0")
 }
