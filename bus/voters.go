@@ -36,5 +36,5 @@ type Lease struct {
 	Stat    Stat   // the holder's replication position at its last renewal
 	Site    uint64 // Header.Site of the holder
 	Floor   int64  // LeaseReq.Floor of the last renewal
-	Age     int64  // time since the last renewal
+	Unused  int64  // keeps the position of a field that no supported release needs
 }

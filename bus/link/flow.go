@@ -53,7 +53,7 @@ func (n *Net) AwaitRoom(to bus.NodeID, ready func()) {
 	}
 }
 
-// SendAhead is SendOver for a frame that overtakes the messages queued on a pub/sub connection.
+// SendAhead queues a frame on the pub/sub connection with that serial number, ahead of the queued messages.
 func (n *Net) SendAhead(serial uint64, to bus.NodeID, frame []byte) bool {
 	c := n.standing(to, ForPubSub)
 	return c != nil && c.peer.Serial == serial && n.queue(c.box, Control, frame)

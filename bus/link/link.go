@@ -490,16 +490,6 @@ func (n *Net) Serial(id bus.NodeID, p Purpose) uint64 {
 	return 0
 }
 
-// SendOver is Send over one connection and no other.
-func (n *Net) SendOver(serial uint64, to bus.NodeID, ch Channel, frame []byte) bool {
-	c := n.standing(to, ch.purpose())
-	if c == nil || c.peer.Serial != serial {
-		n.dropped(ch, 1, len(frame))
-		return false
-	}
-	return n.queue(c.box, ch, frame)
-}
-
 // HangUp closes all connections. Whoever wants one dials again.
 func (n *Net) HangUp() {
 	n.mu.Lock()

@@ -161,10 +161,6 @@ type Local struct {
 	Silent Mono
 	// DiskWait is the age of the oldest unfinished call on the data files or the state file.
 	DiskWait Mono
-	// FinalSave is ignored.
-	//
-	// Deprecated: the machine knows from AdminLeave that the node is stopping.
-	FinalSave Mono
 	// Starting is true while the data files are loaded at startup. The node votes, but does not serve.
 	Starting bool
 	// CannotPersist is true while a disk error makes the node refuse writes.

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -29,7 +30,7 @@ func TestAbandonedBumpDoesNotFreezeTheInSyncSet(t *testing.T) {
 	require.Equal(t, rec.Shard, replica.view.Shard)
 	primary.m.leader.election.epoch = primary.m.epoch + 1
 	for _, x := range n.nodes {
-		if has(primary.m.voters, x.id) {
+		if slices.Contains(primary.m.voters, x.id) {
 			r := x.m.voter.register(rec.Shard)
 			r.Promised, r.bumpFrom = primary.m.leader.election.epoch, rec.Epoch
 		}

@@ -105,19 +105,8 @@ func (c *changer) finishRequest() {
 // hasRequest reports whether an operator's request waits, and this node has the slot map that it needs to interpret it.
 func (c *changer) hasRequest() bool { return c.request.want != nil && c.chosen.slots.ver > 0 }
 
-func without(ids []bus.NodeID, id bus.NodeID) (out []bus.NodeID) {
-	for _, x := range ids {
-		if x != id {
-			out = append(out, x)
-		}
-	}
-	return out
-}
-
-func with(ids []bus.NodeID, id bus.NodeID) []bus.NodeID {
-	out := append(append([]bus.NodeID(nil), ids...), id)
-	sortIDs(out)
-	return out
+func without(ids []bus.NodeID, id bus.NodeID) []bus.NodeID {
+	return slices.DeleteFunc(slices.Clone(ids), func(x bus.NodeID) bool { return x == id })
 }
 
 // forgetful is a voter that may not vote, because it has forgotten what it promised. With the next
@@ -138,7 +127,7 @@ func (c *changeState) deciding() bool { return c.phase != changeIdle && c.phase 
 // installPending reports whether this node has had a version chosen that no quorum has installed yet.
 // known is the newest version that this node knows to be active.
 func (c *changeState) installPending(known uint64) bool {
-	return c.phase == changeInstalling && known <= c.ver+1 && !c.next.quorumOf(func(id bus.NodeID) bool { return has(c.done, id) })
+	return c.phase == changeInstalling && known <= c.ver+1 && !c.next.quorumOf(func(id bus.NodeID) bool { return slices.Contains(c.done, id) })
 }
 
 func (c *changer) beginChange(ver uint64, old, next voterConfig, why string) {
@@ -163,7 +152,7 @@ func (c *changer) endChange(why string) {
 
 // changeOvertaken reports whether another coordinator has completed the change.
 func (c *changer) changeOvertaken() bool {
-	needsInstall := c.voter.ver == c.ver && has(c.chosen.voters, c.self)
+	needsInstall := c.voter.ver == c.ver && slices.Contains(c.chosen.voters, c.self)
 	return c.chosen.voterVer > c.ver+1 || c.chosen.voterVer > c.ver && c.deciding() && !needsInstall
 }
 
@@ -193,7 +182,7 @@ func (c *changer) sendChange() {
 	if c.phase == changeInstalling {
 		install := c.merged.installMsg(c.now)
 		for _, id := range c.targets() {
-			if !has(c.done, id) {
+			if !slices.Contains(c.done, id) {
 				c.out.sendUrgent(id, install, c.chosen.voterVer, c.chosenBy)
 			}
 		}
@@ -216,26 +205,17 @@ func (c *changer) sendChange() {
 func (c *changer) targets() []bus.NodeID {
 	out := append([]bus.NodeID(nil), c.next.voters...)
 	for _, id := range c.old.voters {
-		if !has(out, id) {
+		if !slices.Contains(out, id) {
 			out = append(out, id)
 		}
 	}
 	return out
 }
 
-func indexOf(ids []bus.NodeID, id bus.NodeID) int {
-	for i, x := range ids {
-		if x == id {
-			return i
-		}
-	}
-	return -1
-}
-
 // ---- at the one who changes it ----
 
 func (c *changer) onFrozen(p *peer, b *bus.Frozen) {
-	i := indexOf(c.old.voters, p.row.ID)
+	i := slices.Index(c.old.voters, p.row.ID)
 	if !c.deciding() || i < 0 || b.Ver != c.ver || b.Ballot != c.ballot {
 		return
 	}
@@ -302,7 +282,7 @@ func (c *changer) endLeases() {
 }
 
 func (c *changer) onSetAccepted(p *peer, b *bus.SetAccepted) {
-	i := indexOf(c.old.voters, p.row.ID)
+	i := slices.Index(c.old.voters, p.row.ID)
 	if c.phase != changeAccepting || i < 0 || b.Ver != c.ver || b.Ballot != c.ballot {
 		return
 	}
@@ -317,13 +297,13 @@ func (c *changer) onSetAccepted(p *peer, b *bus.SetAccepted) {
 // configuration, which the caller must store. Otherwise ver is 0.
 func (c *changer) onInstalled(p *peer, b *bus.Installed) (ver uint64, config voterConfig) {
 	if c.phase == changeInstalling && b.Ver == c.ver+1 {
-		if !has(c.done, p.row.ID) {
+		if !slices.Contains(c.done, p.row.ID) {
 			c.done = append(c.done, p.row.ID)
 		}
 		if !c.installPending(c.chosen.voterVer) {
 			ver, config = c.ver+1, c.next
 		}
-		if !slices.ContainsFunc(c.targets(), func(id bus.NodeID) bool { return !has(c.done, id) }) {
+		if !slices.ContainsFunc(c.targets(), func(id bus.NodeID) bool { return !slices.Contains(c.done, id) }) {
 			c.endChange("")
 		}
 		return ver, config
@@ -334,7 +314,7 @@ func (c *changer) onInstalled(p *peer, b *bus.Installed) (ver uint64, config vot
 
 // askInstall: I am a member of a version that I was never given.
 func (c *changer) askInstall() {
-	if c.voter.ver >= c.chosen.voterVer || !has(c.chosen.voters, c.self) || c.now-c.askedAt < c.retryEvery()*2 || c.phase == changeInstalling {
+	if c.voter.ver >= c.chosen.voterVer || !slices.Contains(c.chosen.voters, c.self) || c.now-c.askedAt < c.retryEvery()*2 || c.phase == changeInstalling {
 		return
 	}
 	c.askedAt = c.now
@@ -344,7 +324,7 @@ func (c *changer) askInstall() {
 	// been told who they were asks everyone in turn.
 	ids := without(c.chosen.voters, c.self)
 	for _, id := range c.before.voters {
-		if id != c.self && !has(ids, id) {
+		if id != c.self && !slices.Contains(ids, id) {
 			ids = append(ids, id)
 		}
 	}
@@ -360,7 +340,7 @@ func (c *changer) askInstall() {
 
 // rebuildVoter lets a member of the active version that cannot obtain its state rebuild it.
 func (c *changer) rebuildVoter() {
-	if c.voter.ver < c.chosen.voterVer && has(c.chosen.voters, c.self) && (c.voter.resigned() || c.asked > c.askRound()) {
+	if c.voter.ver < c.chosen.voterVer && slices.Contains(c.chosen.voters, c.self) && (c.voter.resigned() || c.asked > c.askRound()) {
 		c.voter.rebuild()
 	}
 }

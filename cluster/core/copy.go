@@ -1,6 +1,10 @@
 package core
 
-import "github.com/sextantdb/sextant/bus"
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/bus"
+)
 
 // localData describes this node's own copy: whether the data belongs to the node's current shard, when it last
 // replicated, and whether it has been restarted or replaced since. choice.go compares copies.
@@ -49,9 +53,6 @@ func (d *localData) stuck() bool { return d.stalled() || d.report.Starting }
 // restoring reports whether an operator has replaced this node's data files, and it may still become the primary; see
 // restore.go.
 func (d *localData) restoring() bool { return d.restoredFrom != 0 }
-
-// validUntil is when this replica's copy exceeds MaxDataAge.
-func (d *localData) validUntil() Mono { return max(d.fedAt, d.listeningSince) + d.cfg.MaxDataAge }
 
 // leaveShard marks the current data as another shard's.
 func (d *localData) leaveShard() {
@@ -155,7 +156,7 @@ func (n nodeStatus) stat() bus.Stat {
 	d, c := n.data, n.data.chosen
 	s := d.stat()
 	s.Flags |= flagIf(max(n.saves.lag(d.now), d.report.DiskWait) > d.t(), bus.StatSlowDisk) |
-		flagIf(c.formed() && has(c.voters, d.self) && n.voter.lostPromises(d.cluster, c.voterVer), bus.StatForgot) |
+		flagIf(c.formed() && slices.Contains(c.voters, d.self) && n.voter.lostPromises(d.cluster, c.voterVer), bus.StatForgot) |
 		flagIf(n.change.installPending(c.voterVer), bus.StatNewSet)
 	return s
 }

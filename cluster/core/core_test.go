@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -295,7 +296,7 @@ func TestWitnessVotes(t *testing.T) {
 		n.nodes[i].ok(Admin{Kind: AdminMeet, IP: "127.0.0.1", Port: 7000, CPort: 17000})
 	}
 	n.until(20*Second, "three voters", func() bool { return len(n.nodes[0].view.Voters) == 3 })
-	require.False(t, has(n.nodes[0].view.Voters, n.nodes[1].id) && has(n.nodes[0].view.Voters, n.nodes[2].id) && has(n.nodes[0].view.Voters, n.nodes[3].id))
+	require.False(t, slices.Contains(n.nodes[0].view.Voters, n.nodes[1].id) && slices.Contains(n.nodes[0].view.Voters, n.nodes[2].id) && slices.Contains(n.nodes[0].view.Voters, n.nodes[3].id))
 	n.run(2 * Second)
 	n.nodes[0].kill()
 	n.until(1500*Millisecond, "the replica leads", func() bool { return n.server(0) == n.nodes[1] })

@@ -282,7 +282,7 @@ func TestALifeThatEndedMakesRoom(t *testing.T) {
 	require.True(t, first.m.inc > 1, "the other may have acknowledged writes")
 	require.Zero(t, first.m.voter.ver, "and may have voted")
 	n.until(10*Second, "its seat is given anew", func() bool { return first.m.voter.ver > ver })
-	require.True(t, first.m.sameConfig(voter.m.voterConfig) && has(first.m.voters, first.id))
+	require.True(t, first.m.sameConfig(voter.m.voterConfig) && slices.Contains(first.m.voters, first.id))
 	n.until(10*Second, "all is well", func() bool {
 		for _, x := range n.nodes {
 			if x.view.State != topology.StateOK || x.m.members.find(first.id).suspect || x.m.change.forgetful() != (bus.NodeID{}) {

@@ -92,7 +92,7 @@ func (l *leader) successorOf(base *bus.Rec) *bus.Rec {
 	// If this node's files have no marker, the old primary becomes a keeper. Otherwise, after a restart, placeUnmarked
 	// would mistake those old files for data written in the new epoch.
 	keeps := e.reason == bus.VoteHandover || l.data.report.UnmarkedFiles
-	if p := l.members.find(base.Primary.ID); p != nil && (keeps || p.exit() != nil) && !has(keepers, p.row.ID) {
+	if p := l.members.find(base.Primary.ID); p != nil && (keeps || p.exit() != nil) && !slices.Contains(keepers, p.row.ID) {
 		keepers = append(keepers, p.row.ID)
 	}
 	for _, id := range keepers {

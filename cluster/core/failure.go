@@ -8,15 +8,6 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-func has(ids []bus.NodeID, id bus.NodeID) bool {
-	for _, x := range ids {
-		if x == id {
-			return true
-		}
-	}
-	return false
-}
-
 // stuckChanged tells everyone at once; whoever held me for failed hears that I am back.
 func (m *Machine) stuckChanged() {
 	if m.data.stuck() {

@@ -108,7 +108,7 @@ func mustKeep(peers []bus.NodeID, locks []*bus.Form) *bus.Form {
 		return last
 	}
 	for i, id := range peers {
-		if has(last.Peers, id) && (locks[i] == nil || ballotOf(locks[i]) != ballotOf(last)) {
+		if slices.Contains(last.Peers, id) && (locks[i] == nil || ballotOf(locks[i]) != ballotOf(last)) {
 			return nil
 		}
 	}
@@ -303,7 +303,7 @@ func (f *former) compose() *bus.Form {
 		}
 	}
 	for _, id := range b.Set {
-		if q := f.members.find(id); !has(b.Peers, id) && (q == nil || !f.missing(q)) {
+		if q := f.members.find(id); !slices.Contains(b.Peers, id) && (q == nil || !f.missing(q)) {
 			b.Peers = append(b.Peers, id)
 		}
 	}
@@ -467,7 +467,7 @@ func (f *former) onFormAck(p *peer, b *bus.FormAck) (accepted *bus.Form) {
 		}
 		return nil
 	}
-	i := indexOf(a.form.Peers, p.row.ID)
+	i := slices.Index(a.form.Peers, p.row.ID)
 	if i < 0 || b.Step != a.says().Step {
 		return nil // a late answer
 	}

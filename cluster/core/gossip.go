@@ -1,6 +1,8 @@
 package core
 
 import (
+	"slices"
+
 	"github.com/sextantdb/sextant/bus"
 )
 
@@ -88,7 +90,7 @@ func (m *Machine) heard(p *peer, msg *bus.Msg, addr string) {
 	if msg.Boot != p.boot {
 		// Each start is counted in the state file, and an incarnation is in it before anyone hears of it: this one's is an old one.
 		behind := msg.Boot>>32 <= p.boot>>32 || msg.Inc < p.statInc || m.rules.stateRolledBack(msg.SavesAtBoot, p.saves)
-		if p.boot != 0 && has(m.voters, p.row.ID) { // it has granted nothing since it stopped, so little may be left of the lease
+		if p.boot != 0 && slices.Contains(m.voters, p.row.ID) { // it has granted nothing since it stopped, so little may be left of the lease
 			m.leader.renewNow()
 		}
 		p.boot, p.bornAt, p.twin, p.twinUpTo, p.twinAt = msg.Boot, m.now, behind, p.statInc, 0

@@ -111,7 +111,7 @@ func (v *voter) grant(r *shardRegister, p *peer, req leaseRequest) Mono {
 			r.floor = 0
 		}
 	}
-	r.leaseEpoch, r.quarantineUntil, r.renewedAt = req.epoch, 0, v.now
+	r.leaseEpoch, r.quarantineUntil = req.epoch, 0
 	r.leaseUntil, r.holder, r.holderBootID, r.holderSite = until, p.row.ID, p.boot, p.site
 	return granted
 }

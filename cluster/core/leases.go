@@ -17,14 +17,13 @@ func (s *voterState) quarantine(until Mono) {
 	for i := range s.regs {
 		r := &s.regs[i]
 		r.quarantineUntil, r.leaseEpoch = max(r.quarantineUntil, until), max(r.leaseEpoch, r.Promised)
-		r.renewedAt = max(r.renewedAt, s.startedAt)
 	}
 }
 
 func (r *shardRegister) exportLease(now Mono) bus.Lease {
 	return bus.Lease{Shard: r.Shard, Epoch: r.leaseEpoch, Left: int64(max(0, r.leaseUntil-now)),
 		Unknown: int64(max(0, r.quarantineUntil-now)), Holder: r.holder, BootID: r.holderBootID, Stat: r.leaseStat,
-		Site: r.holderSite, Floor: r.floor, Age: int64(now - r.renewedAt)}
+		Site: r.holderSite, Floor: r.floor}
 }
 
 func (s *voterState) exportLeases(now Mono) *bus.LeaseState {
@@ -57,7 +56,7 @@ func (r *shardRegister) importLease(l *bus.Lease, now Mono) {
 		r.quarantineUntil = max(r.quarantineUntil, until)
 	}
 	r.leaseUntil, r.quarantineUntil = max(r.leaseUntil, until), max(r.quarantineUntil, now+Mono(l.Unknown))
-	r.leaseEpoch, r.renewedAt = max(r.leaseEpoch, l.Epoch), max(r.renewedAt, now-Mono(l.Age))
+	r.leaseEpoch = max(r.leaseEpoch, l.Epoch)
 }
 
 // importLeases merges another voter's lease state. If there is none, every lease may run for a whole node timeout.

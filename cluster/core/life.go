@@ -1,6 +1,8 @@
 package core
 
 import (
+	"slices"
+
 	"github.com/sextantdb/sextant/bus"
 )
 
@@ -100,7 +102,7 @@ func (m *Machine) heardOlder(p *peer, msg *bus.Msg) {
 // tellLife has the other voters hear at once of a new life of p, when the old one was well a moment
 // ago: it may live on, and one of them may hear only that one.
 func (m *Machine) tellLife(p *peer) {
-	if !has(m.voters, m.self) || m.members.silent(p) > m.t() {
+	if !slices.Contains(m.voters, m.self) || m.members.silent(p) > m.t() {
 		return
 	}
 	b := &bus.Ping{Reply: true, Stat: m.stat(), Rows: []bus.Row{p.row}}
@@ -203,7 +205,7 @@ func (m *Machine) onOlder(p *peer, b *bus.Older) {
 		m.rest()
 		return
 	}
-	if !has(s.gone, p.row.ID) {
+	if !slices.Contains(s.gone, p.row.ID) {
 		s.gone = append(s.gone, p.row.ID)
 	}
 }
@@ -217,7 +219,7 @@ func (m *Machine) newerIsGone() bool {
 			judges.voters = append(judges.voters, q.row.ID)
 		}
 	}
-	return len(m.newer.gone) > 0 && judges.excludes(m.self, func(id bus.NodeID) bool { return has(m.newer.gone, id) })
+	return len(m.newer.gone) > 0 && judges.excludes(m.self, func(id bus.NodeID) bool { return slices.Contains(m.newer.gone, id) })
 }
 
 func b2i(b bool) int {

@@ -268,7 +268,7 @@ func (t *membership) responsive(id bus.NodeID) bool {
 // mayAnswer is responsive, extended to healthy nodes outside this node's part of a partial mesh.
 func (t *membership) mayAnswer(id bus.NodeID) bool {
 	p := t.find(id)
-	return t.responsive(id) || p != nil && !p.pinging && !has(t.chosen.voters, t.self) && !p.suspect && !p.failed
+	return t.responsive(id) || p != nil && !p.pinging && !slices.Contains(t.chosen.voters, t.self) && !p.suspect && !p.failed
 }
 
 // inReach reports whether the node has been heard and is not suspected.

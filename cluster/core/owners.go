@@ -1,7 +1,8 @@
 package core
 
 import (
-	"sort"
+	"cmp"
+	"slices"
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -125,12 +126,7 @@ func (o *slotOwners) claimants() (out []*peer) {
 			out = append(out, p)
 		}
 	}
-	sort.SliceStable(out, func(i, j int) bool {
-		if out[i].row.Epoch != out[j].row.Epoch {
-			return out[i].row.Epoch < out[j].row.Epoch
-		}
-		return out[j].row.ID.Less(out[i].row.ID)
-	})
+	slices.SortStableFunc(out, func(a, b *peer) int { return cmp.Or(cmp.Compare(a.row.Epoch, b.row.Epoch), b.row.ID.Compare(a.row.ID)) })
 	return out
 }
 
@@ -163,7 +159,7 @@ func (o *slotOwners) electors() []bus.NodeID { return o.electorate().voters }
 
 func (o *slotOwners) isElector(id bus.NodeID) bool {
 	if o.chosen.formed() {
-		return has(o.chosen.voters, id)
+		return slices.Contains(o.chosen.voters, id)
 	}
 	p := o.members.find(id)
 	return p != nil && o.holdsClaim(p)

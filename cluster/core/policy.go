@@ -43,7 +43,7 @@ type voterPlan struct {
 // A primary votes for as long as it owns slots.
 func (pl *voterPlanner) votingShards() (shards []votingShard, witnesses []nominee) {
 	nominate := func(p *peer) nominee {
-		return nominee{id: p.row.ID, zone: p.row.Zone, host: cmp.Or(p.row.IP, p.seenIP), failed: p.failed, incumbent: has(pl.chosen.voters, p.row.ID)}
+		return nominee{id: p.row.ID, zone: p.row.Zone, host: cmp.Or(p.row.IP, p.seenIP), failed: p.failed, incumbent: slices.Contains(pl.chosen.voters, p.row.ID)}
 	}
 	index := map[bus.ShardID]int{}
 	for _, shard := range pl.chosen.slots.owners() {
@@ -151,7 +151,7 @@ func (pl *voterPlanner) orderedVoters(ids []bus.NodeID) voterConfig {
 	shards, _ := pl.votingShards()
 	primaries := primariesOf(shards)
 	automatic := pl.cfg.AutoVoters && len(ids) == min(len(primaries), maxVoters) &&
-		!slices.ContainsFunc(ids, func(id bus.NodeID) bool { return !has(primaries, id) })
+		!slices.ContainsFunc(ids, func(id bus.NodeID) bool { return !slices.Contains(primaries, id) })
 	if len(ids) == 0 || automatic {
 		c := pl.chosen.voterConfig
 		c.pinned = false
@@ -195,7 +195,7 @@ func (c *changer) considerChange() {
 	// A voter that has stopped voting for a change (it is frozen) cannot vote again until the change completes, so it
 	// takes over from a coordinator that has stalled. It also does so if it has heard of the next version but finds no
 	// node that has installed it.
-	if v.frozen && (v.ver == c.chosen.voterVer || v.ver+1 == c.chosen.voterVer && has(c.chosen.voters, c.self)) {
+	if v.frozen && (v.ver == c.chosen.voterVer || v.ver+1 == c.chosen.voterVer && slices.Contains(c.chosen.voters, c.self)) {
 		timeout := backoff(clamp(c.t()/4, 50*Millisecond, Second), max(v.ballots-1, 0))
 		if c.now-v.frozenAt > timeout+c.coordinatorRank(v.config)*timeout/2 && v.config.quorumOf(c.members.responsive) {
 			next := c.plan.plannedVoters() // otherwise another change would follow, and might stall too
@@ -227,7 +227,7 @@ func (c *changer) dueChange() (next voterConfig, why string, delay Mono) {
 	if c.hasRequest() {
 		return c.plan.orderedVoters(c.request.want), "requested by an operator", 0
 	}
-	if !has(c.chosen.voters, c.self) || c.voter.ver != c.chosen.voterVer {
+	if !slices.Contains(c.chosen.voters, c.self) || c.voter.ver != c.chosen.voterVer {
 		return next, "", 0
 	}
 	rank := c.coordinatorRank(c.chosen.voterConfig)

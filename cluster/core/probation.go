@@ -1,6 +1,10 @@
 package core
 
-import "github.com/sextantdb/sextant/bus"
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/bus"
+)
 
 // This file keeps a second process from taking over the ID of a node that is still running, as could happen when a data
 // directory is cloned or an old copy of a volume is started. A new process begins on probation: it neither votes nor
@@ -63,7 +67,7 @@ func (m *Machine) probationStep() {
 		return
 	}
 	since, wait := pr.clearedAt, m.t()/4
-	quorum := m.quorumOf(func(id bus.NodeID) bool { return id == m.self || has(s.gone, id) })
+	quorum := m.quorumOf(func(id bus.NodeID) bool { return id == m.self || slices.Contains(s.gone, id) })
 	switch {
 	case len(s.gone) == len(m.members.nodes)-1, pr.proven && quorum && since != 0:
 		wait = 0
@@ -125,7 +129,7 @@ func (m *Machine) onProbeAnswer(p *peer, b *bus.Older) {
 	case !b.Gone: // the probe has replaced the predecessor's connection: give it time to make another
 		m.rest()
 		s.askAt, pr.clearedAt = m.now+min(m.t()/4, Second), 0
-	case !has(s.gone, p.row.ID):
+	case !slices.Contains(s.gone, p.row.ID):
 		s.gone = append(s.gone, p.row.ID)
 		if pr.clearedAt == 0 {
 			pr.clearedAt = m.now

@@ -39,7 +39,7 @@ func (m *Machine) recoverQuorum() (refusal string) {
 // tickForgotten follows the Redis procedure for a lost majority: once an operator has forgotten
 // so many primaries that the survivors are a majority of the rest, the survivors continue.
 func (m *Machine) tickForgotten() {
-	m.forgotten = slices.DeleteFunc(m.forgotten, func(id bus.NodeID) bool { return !has(m.voters, id) || m.members.find(id) != nil })
+	m.forgotten = slices.DeleteFunc(m.forgotten, func(id bus.NodeID) bool { return !slices.Contains(m.voters, id) || m.members.find(id) != nil })
 	if len(m.forgotten) == 0 || !m.quorumLost() {
 		return
 	}
@@ -52,7 +52,7 @@ func (m *Machine) tickForgotten() {
 
 // noteForgotten remembers that an operator has removed a voter that owned slots.
 func (m *Machine) noteForgotten(p *peer) {
-	if has(m.voters, p.row.ID) && m.members.primaryOf(p.row.Shard) == p && m.ownsSlots(p.row.Shard) {
+	if slices.Contains(m.voters, p.row.ID) && m.members.primaryOf(p.row.Shard) == p && m.ownsSlots(p.row.Shard) {
 		m.forgotten = append(m.forgotten, p.row.ID)
 		m.save("self")
 	}
@@ -100,7 +100,7 @@ func (m *Machine) abandonedShards() (out []bus.ShardID) {
 }
 
 // tableComplete reports whether a node missing from the table is gone, rather than not heard of yet.
-func (m *Machine) tableComplete() bool { return m.sawTable || has(m.voters, m.self) }
+func (m *Machine) tableComplete() bool { return m.sawTable || slices.Contains(m.voters, m.self) }
 
 // sawWholeTable notes that a member of the formed cluster has shown its whole table.
 func (m *Machine) sawWholeTable() {
@@ -117,7 +117,7 @@ func (o *slotOwners) assigned(s slot.Slot, abandoned []bus.ShardID) bool {
 		return o.of(s) != nil
 	}
 	shard, ok := o.chosen.slots.at(s)
-	return ok && !has(abandoned, shard)
+	return ok && !slices.Contains(abandoned, shard)
 }
 
 // claimsUnassigned reports whether a joining node claims only slots that no shard serves, as a

@@ -65,8 +65,7 @@ type shardRegister struct {
 	leaseStat    bus.Stat // the holder's position at the last renewal
 	floor        int64    // LeaseReq.Floor of the last renewal
 	floorAt      Mono     // when this voter received it; 0 if it was inherited
-	renewedAt    Mono
-	requestedAt  int64 // the holder's clock at its newest request
+	requestedAt  int64    // the holder's clock at its newest request
 
 	// slotsMovedAt is when this voter last accepted a map that changes the shard's slots; 0 if it has not.
 	slotsMovedAt Mono

@@ -118,7 +118,7 @@ func (l *leader) roundTripsTo(voter bus.NodeID) *roundTrips {
 func (l *leader) abandonRoundTrips() {
 	for id, r := range l.inSync.roundTrips {
 		r.pendingSince = 0
-		if !has(l.chosen.voters, id) {
+		if !slices.Contains(l.chosen.voters, id) {
 			delete(l.inSync.roundTrips, id)
 		}
 	}

@@ -245,7 +245,7 @@ func (op *slotOp) run(s *slotMap) {
 			at = int(n) + 1
 			owner, owned := s.at(n)
 			applied := op.offered && owner == op.to // by an earlier attempt
-			if op.free && owned && !op.taken.Has(n) && !has(op.abandoned, owner) && !applied {
+			if op.free && owned && !op.taken.Has(n) && !slices.Contains(op.abandoned, owner) && !applied {
 				op.err = fmt.Sprintf("ERR Slot %d is already busy", n)
 				return
 			}

@@ -102,7 +102,7 @@ func (s *surveyor) send(stat bus.Stat) {
 	s.due = false
 	ping := &bus.Ping{Reply: true, Stat: stat, Survey: &bus.Survey{Shard: s.shard(), BootID: s.life, Seq: s.seq}}
 	for _, p := range s.members.nodes {
-		if p.row.Shard == s.shard() || has(s.chosen.voters, p.row.ID) {
+		if p.row.Shard == s.shard() || slices.Contains(s.chosen.voters, p.row.ID) {
 			s.out.sendUrgent(p.row.ID, ping, s.chosen.voterVer, 0)
 		}
 	}

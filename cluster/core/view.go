@@ -1,6 +1,7 @@
 package core
 
 import (
+	"slices"
 	"sort"
 
 	"github.com/sextantdb/sextant/bus"
@@ -112,7 +113,7 @@ func (m *Machine) viewNode(p *peer, own owned) topology.Node {
 	r := &p.row
 	n := topology.Node{ID: r.ID, Shard: r.Shard, IP: r.IP, Host: r.Host, Name: r.Name, Zone: r.Zone, Port: r.Port, TLSPort: r.TLSPort, CPort: r.CPort,
 		Myself: p == m.me, NoFail: r.Flags&bus.RowNoFailover != 0, Witness: r.Flags&bus.RowWitness != 0,
-		Voter: has(m.voters, r.ID), Linked: p.linked || p == m.me || !p.pinging && !p.suspect && !p.failed,
+		Voter: slices.Contains(m.voters, r.ID), Linked: p.linked || p == m.me || !p.pinging && !p.suspect && !p.failed,
 		PingMs: p.pingMs, PongMs: p.pongMs, HeardMs: int64(p.pongAt / Millisecond), Epoch: r.Epoch, Offset: p.stat.Offset,
 		Loading: p.stat.Flags&bus.StatLoading != 0, Suspects: len(p.reports), Ranges: own.ranges, SlotCount: own.count}
 	if r.Client != nil {

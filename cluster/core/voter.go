@@ -63,7 +63,7 @@ func (v *voter) step(p *peer, msg *bus.Msg) (voted bool) {
 }
 
 // isMember reports whether this node votes in the installed version.
-func (v *voter) isMember() bool { return v.ver > 0 && has(v.config.voters, v.self) }
+func (v *voter) isMember() bool { return v.ver > 0 && slices.Contains(v.config.voters, v.self) }
 
 // answer sends a message in the installed version.
 func (v *voter) answer(p *peer, body bus.Body) { v.out.sendVer(p.row.ID, body, v.ver) }
@@ -333,7 +333,7 @@ func (v *voter) mayInstall(b *bus.Install) bool {
 	if b.Ver <= v.ver || v.isFromEarlierEra(b.Ver) || len(voters) == 0 {
 		return false
 	}
-	if has(voters, v.self) && v.lostPromises(v.cluster, b.Ver) {
+	if slices.Contains(voters, v.self) && v.lostPromises(v.cluster, b.Ver) {
 		v.out.refuse("install", fmt.Sprintf("version %d: this node lost its voter state", b.Ver))
 		return false
 	}
@@ -342,7 +342,7 @@ func (v *voter) mayInstall(b *bus.Install) bool {
 
 // install adopts the merged state of a new version.
 func (v *voter) install(b *bus.Install, config voterConfig) {
-	v.announces = v.frozen && has(config.voters, v.self)
+	v.announces = v.frozen && slices.Contains(config.voters, v.self)
 	if v.rules.inheritsRegisters() {
 		for i := range b.Regs {
 			shard := b.Regs[i].Shard
@@ -372,7 +372,7 @@ func (v *voter) confirmInstall(p *peer, b *bus.Install) {
 // resendInstall brings a member that missed its INSTALL up to date. The state of any voter of the version will do,
 // because that member has promised nothing in it and also receives the running leases.
 func (v *voter) resendInstall(p *peer, installed uint64) {
-	if installed < v.ver && v.ver >= v.chosen.voterVer && has(v.config.voters, p.row.ID) && p != v.me {
+	if installed < v.ver && v.ver >= v.chosen.voterVer && slices.Contains(v.config.voters, p.row.ID) && p != v.me {
 		v.answer(p, v.installMsg(v.now))
 	}
 }

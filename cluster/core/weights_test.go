@@ -45,7 +45,7 @@ func TestWeightsCoverRedisCluster(t *testing.T) {
 					alive, primaries = append(alive, s.primary.id), primaries+1
 				}
 			}
-			if 2*primaries > len(shards) && !c.quorumOf(func(id bus.NodeID) bool { return has(alive, id) }) {
+			if 2*primaries > len(shards) && !c.quorumOf(func(id bus.NodeID) bool { return slices.Contains(alive, id) }) {
 				t.Fatalf("replicas %v, dead primaries %b, weights %v", replicas, dead, c.weights)
 			}
 		}
@@ -76,7 +76,7 @@ func TestCommitteeSurvivesOneOfThreeDomains(t *testing.T) {
 			require.True(t, c.quorumOf(func(id bus.NodeID) bool { return domain[id] != lost }))
 		}
 		each(func(n *nominee) {
-			n.incumbent = has(c.voters, n.id)
+			n.incumbent = slices.Contains(c.voters, n.id)
 			require.False(t, n.incumbent && n.failed)
 		})
 		require.True(t, c.sameConfig(planVoters(shards, nil)), "the plan is stable")

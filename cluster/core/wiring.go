@@ -1,6 +1,10 @@
 package core
 
-import "github.com/sextantdb/sextant/bus"
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/bus"
+)
 
 // This file connects the components. None of them can reach Machine, so a decision that affects
 // several of them is returned to Machine and carried out here.
@@ -282,7 +286,7 @@ func (m *Machine) depart(a *Admin) {
 	case a.Kind == AdminLeave:
 		m.setLeaving(true)
 		m.leader.withdrawHandover()
-	case a.Kind == AdminReset && has(m.voters, m.self) && m.resetRefusal(a) == "":
+	case a.Kind == AdminReset && slices.Contains(m.voters, m.self) && m.resetRefusal(a) == "":
 		m.setLeaving(true)
 	}
 	m.departures.add(a)

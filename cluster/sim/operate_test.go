@@ -27,14 +27,6 @@ func TestOperationsWithAReplicaThatMissedAFailover(t *testing.T) {
 	require.Nil(t, RunOperations(OperatorPlan(1799066036000022), false).Violation)
 }
 
-// operated replaces a drawn plan by an operator's, keeping the rule that is switched off.
-func operated(pl *Plan) {
-	ablate := pl.params().Omit
-	*pl = OperatorPlan(pl.Seed)
-	tune := pl.Tune
-	pl.Tune = func(p *Params) { tune(p); p.Omit = ablate }
-}
-
 // sixNodes forms three shards; node i+3 replicates node i.
 func sixNodes(t *testing.T, tune func(*Params)) operator {
 	w := newWorld(Plan{Seed: 1, Primaries: 3, Replicas: 1, Clients: 2, Tune: func(p *Params) { *p = calmParams(); tune(p) }}, false)

@@ -22,9 +22,6 @@ type Result struct {
 // the cluster must converge.
 func Run(pl Plan) Result { return play(pl, false).result() }
 
-// Explain is Run with the last events of all machines in the violation.
-func Explain(pl Plan) Result { return play(pl, true).result() }
-
 func (w *World) result() Result {
 	w.counts.Virtual = w.now
 	if w.bad != nil && w.traced {

@@ -15,7 +15,8 @@ type Lock struct {
 	file *os.File // guarded by mu
 }
 
-// AcquireOrWarn is Acquire, and passes the reason to warn if it succeeds without the lock.
+// AcquireOrWarn fails only if another server holds the lock. A full disk or a file system without locks must not prevent a start, so it
+// passes such a reason to warn. Servers with different file names may share a directory, as in Redis.
 func (l *Lock) AcquireOrWarn(dir, dirName, fileName string, warn func(error)) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
