@@ -158,6 +158,15 @@ func TestRestoreFromRedisAndValkey(t *testing.T) {
 	}
 }
 
+func TestRestoreIntoRedisOmitsTheKeyGroups(t *testing.T) {
+	t.Parallel()
+	from, to, dir := newGrid(t, 3), newPeerGrid(t, proc.Redis(t), 0), t.TempDir()
+	from.formOurs(0)
+	from.Nodes[0].AwaitReply("OK", "KEYGROUP", "ADD", "mail", "inbox:", "outbox:")
+	from.Tool("backup", from.Nodes[0].Addr(), dir)
+	require.Contains(t, to.Tool("restore", to.Nodes[0].Addr(), dir, "--yes"), "Redis and Valkey have no key groups")
+}
+
 func TestRestoreOfLostSlotsKeepsLiveData(t *testing.T) {
 	t.Parallel()
 	g, dir := newArchivedGrid(t, 3), t.TempDir()

@@ -25,6 +25,8 @@ func planKeyGroups[T any](ctx context.Context, p *session.Plan[T], c *session.Cl
 		switch _, conflict := have.WithLines([]string{line}); {
 		case conflict != nil:
 			p.Warnf("the key group %q is not restored: %v", line, conflict)
+		case c.Status().Protocol == 0:
+			p.Warnf("the key group %q is not restored, because Redis and Valkey have no key groups", line)
 		case keepsKeys:
 			p.Warnf("the key group %q is not restored, because the cluster has keys. To keep it, first run KEYGROUP ADD %s", line, keygroup.Typed(line))
 		default:
