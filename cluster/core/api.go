@@ -453,7 +453,7 @@ const (
 	EvSharedTimeout
 	// EvInSyncRemoval reports that this primary has proposed to remove a replica from the in-sync set.
 	EvInSyncRemoval
-	// EvOutdated reports that this node ignores a member with an outdated release.
+	// EvOutdated reports that this node ignores a node with an outdated release.
 	EvOutdated
 )
 

@@ -14,11 +14,12 @@ func runsOutdatedRelease(msg *bus.Msg, row *bus.Row) bool {
 	return msg.Release == 0 && row.Life == msg.Boot && row.Flags&bus.RowCurrent != bus.RowCurrent
 }
 
-// releaseConflict returns why the sender of a MEET, or of its answer, cannot be a member, or "". Both nodes may log the reason.
-func releaseConflict(msg *bus.Msg, row *bus.Row) string {
+// releaseConflict returns why the sender of a MEET, or of its answer, cannot be a member, or "". It also logs that.
+func (m *Machine) releaseConflict(msg *bus.Msg, row *bus.Row) string {
 	if !runsOutdatedRelease(msg, row) {
 		return ""
 	}
+	m.reportOnce(EvOutdated, row.ID, "it "+feature.BelowFloor)
 	return "node " + row.ID.Short() + " " + feature.BelowFloor
 }
 

@@ -35,10 +35,14 @@ func TestMeetRefusesOnlyAnOutdatedRelease(t *testing.T) {
 		n := newNet(t, 2, Second)
 		x := n.nodes[0]
 		row, header := asRelease(n.nodes[1], lacks)
-		answers, _ := x.deliver(&bus.Msg{Header: header, Body: &bus.Meet{Row: row, Lone: true, Tok: 1}})
+		meet := &bus.Msg{Header: header, Body: &bus.Meet{Row: row, Lone: true, Tok: 1}}
+		answers, events := x.deliver(meet)
 		require.Equal(t, refused, x.m.members.find(row.ID) == nil)
 		if refused {
 			require.Contains(t, answers[0].(*bus.MeetAck).Refuse, feature.OldestPeer)
+			require.Len(t, events, 1)
+			_, events = x.deliver(meet)
+			require.Empty(t, events, "it is logged once")
 		}
 
 		x = n.addNode()

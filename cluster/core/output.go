@@ -140,7 +140,9 @@ func (o *output) refuse(name, detail string) {
 }
 
 // dropped reports an ignored message, once for each sender and reason.
-func (o *output) dropped(from bus.NodeID, why string) {
+func (o *output) dropped(from bus.NodeID, why string) { o.reportOnce(EvDropped, from, why) }
+
+func (o *output) reportOnce(kind EventKind, from bus.NodeID, why string) {
 	key := from.Short() + why
 	if slices.Contains(o.dropsSeen, key) {
 		return
@@ -149,7 +151,7 @@ func (o *output) dropped(from bus.NodeID, why string) {
 		o.dropsSeen = slices.Delete(o.dropsSeen, 0, 1)
 	}
 	o.dropsSeen = append(o.dropsSeen, key)
-	o.event(EvDropped, from, 0, "%s", why)
+	o.event(kind, from, 0, "%s", why)
 }
 
 // reply answers an admin command with an error, or with OK if err is empty. Token 0 expects no reply.

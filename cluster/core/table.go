@@ -329,7 +329,7 @@ func (m *Machine) onMeetAck(msg *bus.Msg, b *bus.MeetAck, addr string) {
 		m.rejoin = slotList(&claims)
 	}
 	adopt, refuse := mayJoin(m.cluster, msg.Cluster, m.ofFormed(), b.Formed, mine, b.Slots)
-	refuse = cmp.Or(releaseConflict(msg, &b.Row), b.Refuse, m.nameConflict(msg, b.ClusterName), refuse)
+	refuse = cmp.Or(m.releaseConflict(msg, &b.Row), b.Refuse, m.nameConflict(msg, b.ClusterName), refuse)
 	if refuse != "" {
 		m.refuse("meet", refuse)
 		return
@@ -344,7 +344,7 @@ func (m *Machine) onMeetAck(msg *bus.Msg, b *bus.MeetAck, addr string) {
 
 // refuseMeet answers a MEET from a node with an outdated release or another cluster-name, and reports whether it did.
 func (m *Machine) refuseMeet(msg *bus.Msg, b *bus.Meet) bool {
-	conflict := cmp.Or(releaseConflict(msg, &b.Row), m.nameConflict(msg, b.ClusterName))
+	conflict := cmp.Or(m.releaseConflict(msg, &b.Row), m.nameConflict(msg, b.ClusterName))
 	if conflict != "" {
 		m.refuse("meet", conflict)
 		m.send(msg.From, &bus.MeetAck{Row: m.me.row, Tok: b.Tok, Refuse: conflict})
