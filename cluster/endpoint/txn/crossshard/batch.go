@@ -169,7 +169,8 @@ func (s *Service) attemptBatch(members []member) txn.Result {
 		return txn.Result{Status: txn.Retry}
 	}
 	if uncontended {
-		if res := s.attempt(s.lifetime, r, u, txn.AtOnce, timeouts); res.Status != txn.Busy {
+		withdrawAt := s.now() + r.maxHoldWait // an attempt that cannot hold at once waits in turn
+		if res := s.attempt(s.lifetime, r, u, txn.AtOnce, timeouts); res.Status != txn.Busy || s.now() >= withdrawAt {
 			return res
 		}
 		s.retries.Inc()

@@ -175,3 +175,19 @@ func TestWritesKeepTheirOrderThroughAStall(t *testing.T) {
 		})
 	}
 }
+
+func TestUncontendedBatchWaitsOnceForALongHold(t *testing.T) {
+	keyspace := emptyKeyspace(t)
+	synctest.Test(t, func(t *testing.T) {
+		s := serviceOn(&fakeShards{held: 4, queued: map[txn.ID]*time.Timer{}}, keyspace)
+		defer s.Close()
+		request := &Request{Client: leavingClient{at: time.Now().Add(time.Hour)}}
+		request.Groups = s.store.Groups()
+		call := txn.Call{Argv: [][]byte{{'4'}}}
+		u := &txn.Unit{Proto: resp.RESP2, Ops: []txn.Op{{Call: call, Write: true}, {Call: call, Slot: 4, Write: true}}}
+		began := time.Now()
+		res := s.attemptBatch([]member{{Request: &batchRequest{Request: request, ctx: t.Context()}, Unit: u}})
+		require.Equal(t, txn.Busy, res.Status)
+		require.Equal(t, s.batching.blockedAfter(s.timeouts()), time.Since(began))
+	})
+}
