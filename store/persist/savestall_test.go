@@ -41,6 +41,7 @@ func (b *bench) overwrite() time.Duration {
 // finishSave lets the disk take one write per pause until the save has ended.
 func (b *bench) finishSave(pause time.Duration) {
 	for b.saver.Info().BgsaveInProgress {
+		synctest.Wait() // or the save could reach the disk just after its turn
 		select {
 		case b.fs.Gate <- struct{}{}:
 		default:
