@@ -272,6 +272,9 @@ const (
 	ErrInDoubt      Error = "INDOUBT write outcome unknown"
 )
 
+// ErrUnwritten replaces the reply to a write that has executed, but that the AOF has failed to write.
+const ErrUnwritten Error = "INDOUBT write outcome unknown: the AOF could not be written"
+
 // Errors of administration.
 const (
 	ErrSaveInProgress     Error = "ERR Background save already in progress"

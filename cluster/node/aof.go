@@ -53,11 +53,12 @@ type aofObserver struct{ n *node }
 func (o aofObserver) Synced(total int64) {
 	o.n.commits.Synced(total)
 	o.n.repl.AOFSynced()
-	o.n.aofWrote.Notify() // the AOF may have stopped writing
+	o.Wrote() // the AOF may have stopped writing
 }
 
 func (o aofObserver) Wrote() {
 	o.n.commits.Wrote()
+	o.n.srv.LogChanged()
 	o.n.aofWrote.Notify()
 }
 
@@ -79,6 +80,7 @@ func (o aofObserver) HealthChanged() {
 // replica-ignore-disk-write-errors is set.
 func (o aofObserver) WriteFailed() {
 	o.HealthChanged()
+	o.Wrote()
 	n := o.n
 	if n.aof.Failed() == nil || !n.repl.IsReplica() || n.holdsStream() {
 		return

@@ -31,7 +31,6 @@ type writer struct {
 	name  string
 	from  int
 	acked int
-	at    []time.Time // of the acknowledgement of from+1, from+2, …
 }
 
 func (w *writer) run() {
@@ -59,28 +58,23 @@ func (w *writer) run() {
 			}
 		}
 		w.acked = n
-		w.at = append(w.at, time.Now())
 	}
 }
 
 func TestKillNineLosesNoAcknowledgedWriteUnderAlways(t *testing.T) {
 	t.Parallel()
-	killUnderLoad(t, "always", 0)
+	killUnderLoad(t, "always")
 }
 
-func TestKillNineLosesOnlyRecentWritesUnderEverysec(t *testing.T) {
+func TestKillNineLosesNoAcknowledgedWriteUnderEverysec(t *testing.T) {
 	t.Parallel()
-	mayLose := 2 * time.Second
-	if os.Getenv("SEXTANT_SOAK") == "" { // only a long run has an idle machine
-		mayLose += patience
-	}
-	killUnderLoad(t, "everysec", mayLose)
+	killUnderLoad(t, "everysec")
 }
 
-// killUnderLoad kills a server repeatedly at random moments, during writes and AOF rewrites. Only writes acknowledged
-// within mayLose of the kill may be missing after a restart, and no transaction may be partial. The page cache survives
+// killUnderLoad kills a server repeatedly at random moments, during writes and AOF rewrites. No acknowledged write
+// may be missing after a restart, and no transaction may be partial. The page cache survives
 // a kill, so this does not test fsync; the power-cut tests in store/persist do.
-func killUnderLoad(t *testing.T, fsync string, mayLose time.Duration) {
+func killUnderLoad(t *testing.T, fsync string) {
 	rounds := 6
 	if testing.Short() {
 		rounds = 2
@@ -88,7 +82,6 @@ func killUnderLoad(t *testing.T, fsync string, mayLose time.Duration) {
 	dir := t.TempDir()
 	const clients = 8
 	var last [clients]int
-	var mostLost time.Duration
 	for round := range rounds {
 		p := launch(t, dir, "--save", "", "--appendonly", "yes", "--appendfsync", fsync, "--aof-use-rdb-preamble", []string{"yes", "no"}[round%2],
 			"--auto-aof-rewrite-min-size", "100kb", "--auto-aof-rewrite-percentage", "50")
@@ -110,7 +103,6 @@ func killUnderLoad(t *testing.T, fsync string, mayLose time.Duration) {
 			time.Sleep(time.Duration(rand.IntN(150)) * time.Millisecond) // the moment is what is tested
 			c.do("BGREWRITEAOF")
 		}
-		killed := time.Now() // not when its end is noticed
 		p.Kill()
 		p.ExitCode()
 		all.Wait()
@@ -125,13 +117,7 @@ func killUnderLoad(t *testing.T, fsync string, mayLose time.Duration) {
 			}
 			require.Equal(t, a, b, "a transaction came back in half")
 			last[i] = a
-			if a >= w.acked {
-				continue
-			}
-			require.NotZero(t, mayLose, "round %d: %s:%d was acknowledged, %d came back\n%s", round, w.name, w.acked, a, q.Out)
-			lost := killed.Sub(w.at[a-w.from])
-			mostLost = max(mostLost, lost)
-			require.Less(t, lost, mayLose)
+			require.GreaterOrEqual(t, a, w.acked, "round %d: %s has lost acknowledged writes\n%s", round, w.name, q.Out)
 		}
 		if path, err := exec.LookPath("redis-check-aof"); err == nil {
 			text, err := exec.Command(path, filepath.Join(dir, "appendonlydir", "appendonly.aof.manifest")).CombinedOutput()
@@ -140,7 +126,6 @@ func killUnderLoad(t *testing.T, fsync string, mayLose time.Duration) {
 		q.Kill()
 	}
 	require.NotZero(t, slices.Max(last[:]), "no write came back")
-	t.Logf("%s: acknowledged up to %v before the kill and lost", fsync, mostLost)
 }
 
 // Under appendfsync always a reply leaves when the write is on disk, and what others read meanwhile
@@ -217,7 +202,7 @@ func TestDiskThatFailsRefusesWrites(t *testing.T) {
 	require.Equal(t, "OK", c.do("SET", "k", "1"))
 	require.Equal(t, "[1 0]", c.do("WAITAOF", "1", "0", "50000"))
 	d.fail(syscall.ENOSPC)
-	require.Equal(t, "OK", c.do("SET", "k", "2"), "nobody knows yet")
+	require.Contains(t, c.do("SET", "k", "2"), "-INDOUBT")
 	const misconf = "-MISCONF Errors writing to the AOF file: No space left on device"
 	eventually(t, func() bool { return c.do("SET", "k", "3") == misconf }, "refused")
 	require.Equal(t, "err", c.info("aof_last_write_status"))
@@ -297,7 +282,7 @@ func TestReplicaWaitsForItsDisk(t *testing.T) {
 	require.Equal(t, "1", p.do("WAIT", "1", "0"))
 }
 
-// Under everysec kill -9 costs two seconds at most, also when the disk hangs: later writes are not answered.
+// A node whose AOF hangs stops replying, so that it is taken for dead.
 func TestNothingIsAnsweredTwoSecondsAheadOfTheFile(t *testing.T) {
 	t.Parallel()
 	d := &faulty{FS: disk.OS{}}
@@ -312,7 +297,7 @@ func TestNothingIsAnsweredTwoSecondsAheadOfTheFile(t *testing.T) {
 	eventually(t, s.aof.Overdue, "it waits for long")
 	var resumed atomic.Bool
 	time.AfterFunc(300*time.Millisecond, func() { resumed.Store(true); goOn() })
-	require.Equal(t, "OK", c.do("SET", "k", "v"))
+	require.Equal(t, "PONG", c.do("PING"))
 	require.True(t, resumed.Load(), "it was answered while the disk hung")
 }
 

@@ -3,6 +3,8 @@ package node
 import (
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/shard/commit"
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store/persist"
 )
 
@@ -39,19 +41,27 @@ type groupCommit struct {
 
 // RoundEnded performs one write, or one fsync, for all clients of the round. It blocks the event loop while the AOF
 // is too far behind in bytes or in time.
-func (c *groupCommit) RoundEnded() (again bool) {
+func (c *groupCommit) RoundEnded(l *server.Loop) (again bool) {
 	a := c.n.aof
 	if a.Lag() > 0 {
 		if c.Fsync() {
 			again = a.SyncNow()
-		} else {
-			a.WriteNow()
+		} else if pending := a.WriteNow(); pending != 0 && l.HoldWriteReplies(c, pending) {
+			a.Expedite()
 		}
 	}
 	c.n.awaitAOF(nil, func() bool {
 		return a.Lag() > persist.MaxAOFLag || a.Overdue() && !c.n.repl.IsReplica() // a replica's primary has those writes
 	})
 	return again
+}
+
+// Written implements server.WriteLog.
+func (c *groupCommit) Written() (total int64, failure resp.Error) {
+	if c.n.aof.Failed() != nil {
+		failure = resp.ErrUnwritten
+	}
+	return c.n.aof.Written(), failure
 }
 
 // awaitAOF applies backpressure. It blocks while a working AOF is behind, or until done is closed.

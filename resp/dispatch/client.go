@@ -193,6 +193,14 @@ func (d *Dispatcher) Movable(sc *server.Conn) bool {
 // Moved gives a connection the worker of its new loop.
 func (d *Dispatcher) Moved(sc *server.Conn) { clientOf(sc).w = d.workers[sc.Loop().Index()] }
 
+// wrote lets the reply to a write command wait for the AOF. While a disk error refuses writes, a command such as EVAL can still
+// journal an expiry, and must not fail because of that.
+func (c *client) wrote(gates Gate) {
+	if gates&GateDisk == 0 {
+		c.conn.Wrote()
+	}
+}
+
 // BeforeWrite implements server.Handler.
 func (d *Dispatcher) BeforeWrite(l *server.Loop) {
 	w := d.workers[l.Index()]
@@ -210,7 +218,7 @@ func (d *Dispatcher) BeforeWrite(l *server.Loop) {
 	d.housekeeping.FlushInvalidations(l)
 	w.unshipped = false
 	d.shipper.Ship()
-	if p := d.rounds.Load(); p != nil && (*p).RoundEnded() {
+	if p := d.rounds.Load(); p != nil && (*p).RoundEnded(l) {
 		l.Again()
 	}
 }

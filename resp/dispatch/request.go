@@ -135,6 +135,9 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 	w.journal(c, cmd)
 	if calls.Writes(flags) && c.conn != nil {
 		c.conn.KeepReply()
+		if !w.ctx.Effects.Empty() {
+			c.wrote(gates & w.d.gates.Closed()) // a script can write as soon as the disk recovers
+		}
 	}
 	w.conclude() // serves the blocked clients and unlocks
 	w.after()

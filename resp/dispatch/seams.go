@@ -3,6 +3,7 @@ package dispatch
 import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store/journal"
 )
 
@@ -73,8 +74,8 @@ type Commit interface {
 	Least() int64
 	// RoundEnded is called on a loop between the calls of a round and its replies. It may hold the
 	// loop up when what is to be committed has become too much. again asks for another round at once, because the
-	// commit waits a moment for what more there is.
-	RoundEnded() (again bool)
+	// commit waits a moment for what more there is. It may call l.HoldWriteReplies.
+	RoundEnded(l *server.Loop) (again bool)
 }
 
 // SetCommit puts c in force, nil for none. When replies wait for nothing it is only told when rounds end; then it costs one atomic load

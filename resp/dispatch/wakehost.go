@@ -175,6 +175,9 @@ func (c ticketOwner) Answer(t *blocking.Ticket, reply func(w *resp.Writer)) {
 	if t.ForData() || t.Cmd.Flags&command.Write != 0 {
 		d.hold(c.client)
 	}
+	if t.Cmd != nil && t.Cmd.Flags&command.Write != 0 {
+		c.wrote(d.gates.Closed())
+	}
 	c.conn.Resume()
 }
 

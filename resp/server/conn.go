@@ -96,7 +96,7 @@ type Conn struct {
 	muchOut     bool   // the last loan of a buffer was for much output
 	sentTotal   int64  // stream position of the next byte to send
 	mark        int64  // stream position where the running command's reply begins
-	holds       []hold // ascending by off and by start
+	holds       []hold // ascending by start
 	softSinceMs int64  // since when above the soft limit; 0: below
 	deferred
 	timesharing
@@ -494,12 +494,7 @@ func (c *Conn) HoldUntil(off int64) {
 	if n := len(c.holds); n > 0 && c.holds[n-1].off >= off {
 		return // the earlier hold keeps this reply back as well
 	}
-	c.holds = append(c.holds, hold{off: off, start: c.mark})
-	if len(c.holds) >= maxHolds && !c.heldBack {
-		c.heldBack = true
-		c.Pause()
-	}
-	c.loop.trackHolds(c)
+	c.addHold(len(c.holds), hold{off: off, start: c.mark})
 }
 
 // Detached is a connection that left its loop.
@@ -516,8 +511,8 @@ func (c *Conn) Detach() (*Detached, error) {
 	return c.loop.detach(c)
 }
 
-// hold keeps back the output stream from start on until off is released.
-type hold struct{ off, start int64 }
+// hold keeps back the output stream from start on until off is released, and the WriteLog has reached written.
+type hold struct{ off, written, start int64 }
 
 // position returns the stream position behind everything in Out.
 func (c *Conn) position() int64 {

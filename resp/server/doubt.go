@@ -27,10 +27,11 @@ func (s *Server) Doubt(err resp.Error, stop <-chan struct{}) (replies int64) {
 }
 
 func (l *Loop) doubt(err resp.Error) (replies int64) {
+	written := l.reviewLog()
 	for _, c := range l.holding {
 		c.holding = false
 		if c.noRecant {
-			l.releaseUntil(c, l.srv.released.Load())
+			l.releaseUntil(c, l.srv.released.Load(), written)
 		}
 		switch {
 		case c.gone || len(c.holds) == 0:

@@ -62,7 +62,7 @@ func (l *Loop) replyInPlace() bool {
 	replied := l.mailSpare.replies > 0
 	l.serveMail()
 	l.releaseHolds()
-	if replied && len(l.holding) > 0 { // a new hold may depend on Handler.BeforeWrite
+	if replied && len(l.holding)+len(l.unwritten.replies) > 0 { // a new hold may depend on Handler.BeforeWrite
 		return false
 	}
 	// A push must follow Handler.BeforeWrite, and a function given to OnDrained may do anything.

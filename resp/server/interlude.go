@@ -53,6 +53,7 @@ func (l *Loop) Interlude() {
 	l.poll.serve()
 	l.serveReady()
 	l.srv.handler.BeforeWrite(l)
+	l.unwritten.endRound()
 	l.releaseHolds()
 	l.flushDirty()
 

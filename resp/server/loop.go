@@ -60,6 +60,7 @@ type Loop struct {
 	again       bool  // see Again
 	sleeps      bool  // the current wait is likely to be long; see replyInPlace
 	yields      yieldedConns
+	unwritten   unwritten
 	stopping    bool
 	mailSpare   mail // swapped with the mailbox's lists
 	mailPending bool // Interlude left mail in the mailbox
@@ -207,6 +208,7 @@ func (l *Loop) finishRound(began time.Time) {
 		l.hasHolds.Store(false)
 	}
 	l.srv.handler.BeforeWrite(l)
+	l.unwritten.endRound()
 	l.releaseHolds()
 	l.flushDirty()
 	l.srv.evictClients()

@@ -12,12 +12,17 @@ import (
 
 // WriteNow writes pending journal bytes on the calling event loop, before its replies are sent, so that a
 // killed process loses no acknowledged write. If the write could block (during an fsync, a rotation, an
-// error or a background write), it is left to the session's goroutine. Event loops wait for each other, so
-// several lose no more than one. Use SyncNow under appendfsync always.
-func (a *AOF) WriteNow() {
+// error or a background write), it is left to the session's goroutine. WriteNow then returns the total that
+// Written must reach before those replies may leave, and otherwise 0. Use SyncNow under appendfsync always.
+func (a *AOF) WriteNow() (pending int64) {
+	end := a.journal.Total()
 	if !a.deferrable() && !a.writeInline() {
 		a.Commit()
 	}
+	if a.Written() >= end {
+		return 0
+	}
+	return end
 }
 
 // writeInline writes in turn with the event loops. It returns false if it leaves bytes to the session's goroutine.

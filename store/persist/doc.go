@@ -24,9 +24,9 @@
 //
 // Dispatch appends what changes the data to the journal, which replicas and this file share. A
 // session takes it from a Tap, writes and syncs it. Under everysec and no the event loops write at the end of a round,
-// before the replies leave (WriteNow), so that kill -9 loses nothing; while the session's goroutine syncs, a write may
-// block, so it is left to that goroutine, as Redis puts it off, and aof_delayed_fsync counts the syncs that take over two
-// seconds. A loop that finds another writing leaves its bytes to the next who comes, within gatherTime. No loop waits for a sync, or at
+// before the replies leave (WriteNow), so that kill -9 loses nothing. During an fsync a write may block, so it is left to
+// the session's goroutine, and the replies to that round's writes wait for Written. aof_delayed_fsync counts the syncs that
+// take over two seconds. No loop waits for a sync, or at
 // all unless clients are MaxAOFLag or two seconds (Overdue) ahead; a replica stops applying at half of MaxAOFLag.
 //
 // With DeferRelayed, only the session's goroutine writes a replica's stream, once per deferTime, until somebody calls Commit or Expedite.
