@@ -49,8 +49,8 @@ func (n *node) saveResumePoint(flushed int64) {
 	at, end := n.repl.ResumePosition(), n.repl.Stream.End()
 	t.End()
 	release()
-	if at != nil && end == flushed {
-		n.files.SaveResumePoint(*at)
+	if end == flushed {
+		n.files.SaveResumePoint(at)
 	}
 }
 
@@ -60,7 +60,7 @@ func (n *node) resumeFromAOF(v *config.Values, at *rdb.Replication, replayed, re
 	if at != nil && v.ClusterEnabled {
 		at.Offset = max(at.Offset, n.boot.Recovery.Offset)
 	}
-	if exact := n.files.TakeResumePoint(); exact != nil && replayed && n.repl.Resume(*exact, replica) == nil {
+	if exact := n.files.ResumePoint(); exact != nil && replayed && n.repl.Resume(*exact, replica) == nil {
 		return
 	}
 	n.repl.SetAncestor(at)

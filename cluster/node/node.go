@@ -178,6 +178,9 @@ func newNode(cfg *config.Config, log *logging.Log) (_ *node, err error) {
 	n.commits = n.repl.Commits()
 	n.diskHealth = n.newDiskMonitor()
 	n.buildPersistence()
+	if err := n.files.ChooseFiles(); err != nil {
+		return nil, err
+	}
 	n.boot = n.files.Inspect(shard.Config{Cluster: v.ClusterEnabled, Strict: n.strict, ReadOnly: v.ReplicaReadOnly})
 	n.markers.Init(n.boot.Files, v.AppendOnly)
 	n.shard = host.NewShardDriver(n.boot, n.log, &n.changed)
@@ -403,6 +406,7 @@ func (n *node) Start() error {
 	if context.Cause(n.loadCtx) != nil {
 		return nil // asked to end meanwhile: Over tells
 	}
+	n.files.Loaded()
 	n.mode.RestoreLibraries() // the AOF may have replaced them
 	// A restore must survive a restart until the cluster has decided it.
 	if err == nil && n.boot.Cluster && (!n.shard.State().Restoring || loaded.Truncated) {

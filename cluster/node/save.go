@@ -25,6 +25,7 @@ func (n *node) buildPersistence() {
 	n.persist = persist.NewManager(persist.Options{
 		Store: n.store, Source: n.source, FS: fs, Now: time.Now, PID: os.Getpid(), Listener: n.persistEvent,
 		Ended:       func() { n.changed.Notify(); n.markers.FilesChanged(); n.search.FilesChanged() },
+		Replace:     n.files.ReplaceRDB,
 		Settings:    func() persist.Settings { return n.saveSettings(n.cfg.Now()) },
 		Replication: n.repl.Position,
 		UsedMemory:  func() int64 { return n.memoryNow().Used },

@@ -18,7 +18,8 @@ type Dir struct {
 	Name   string // appenddirname
 	Prefix string // appendfilename
 
-	m *Manifest
+	m          *Manifest
+	superseded bool // see Supersede
 }
 
 // OpenDir reads the manifest. Where there is none the Dir names no data.
@@ -62,7 +63,23 @@ func (d *Dir) TempIncr() string { return "temp-" + d.Prefix + ".incr" }
 func (d *Dir) ManifestPath() string { return d.Path(d.manifestName()) }
 
 // Manifest is the manifest in force. It must not be changed.
-func (d *Dir) Manifest() *Manifest { return d.m }
+func (d *Dir) Manifest() *Manifest {
+	if d.superseded {
+		return &Manifest{}
+	}
+	return d.m
+}
+
+// Supersede hides the files until CommitBase replaces them.
+func (d *Dir) Supersede() { d.superseded = true }
+
+// Paths lists the files that a load would read, in order.
+func (d *Dir) Paths() (paths []string) {
+	for _, f := range d.Manifest().Files() {
+		paths = append(paths, d.Path(f.Name))
+	}
+	return paths
+}
 
 // Exists reports whether a file is in the directory.
 func (d *Dir) Exists(name string) (bool, error) {
@@ -243,7 +260,9 @@ func (d *Dir) CommitBase(temp string, rdb bool, keep int64, tempIncr bool) (base
 		keep = m.incrSeq + 1
 	}
 	m.retire(keep)
-	if err := d.persist(m); err != nil {
+	err = d.persist(m)
+	d.superseded = d.superseded && d.m != m
+	if err != nil {
 		if d.m != m { // the new files are not named
 			_ = d.FS.Remove(d.Path(base.Name))
 			if tempIncr {

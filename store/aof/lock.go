@@ -23,7 +23,7 @@ func (l *Lock) AcquireOrWarn(dir, dirName, fileName string, warn func(error)) er
 	if l.file != nil {
 		return nil
 	}
-	f, err := openLockFile(filepath.Join(dir, "."+dirName+"."+fileName+".lock"), filepath.Join(dir, dirName))
+	f, err := openLockFile(lockPath(dir, dirName, fileName), filepath.Join(dir, dirName))
 	if err == nil {
 		if err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err == nil {
 			l.file = f
@@ -37,6 +37,21 @@ func (l *Lock) AcquireOrWarn(dir, dirName, fileName string, warn func(error)) er
 	}
 	warn(err)
 	return nil
+}
+
+func lockPath(dir, dirName, fileName string) string {
+	return filepath.Join(dir, "."+dirName+"."+fileName+".lock")
+}
+
+// Locked reports whether a server holds the lock. It creates no file.
+func Locked(dir, dirName, fileName string) bool {
+	f, err := os.Open(lockPath(dir, dirName, fileName))
+	if err != nil {
+		return false
+	}
+	probe := Lock{file: f}
+	defer probe.Release()
+	return errors.Is(syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB), syscall.EWOULDBLOCK)
 }
 
 // openLockFile gives a file that it creates to the owner of the AOF's directory. The server could not open a file that root's

@@ -6,16 +6,20 @@ import (
 )
 
 // Paths lists the files that a load would read, in order.
-func (a *AOF) Paths() (paths []string) {
+func (a *AOF) Paths() []string {
 	if a.Bad() != nil {
 		return nil
 	}
 	a.dirMu.Lock()
 	defer a.dirMu.Unlock()
-	for _, f := range a.dir.Manifest().Files() {
-		paths = append(paths, a.dir.Path(f.Name))
-	}
-	return paths
+	return a.dir.Paths()
+}
+
+// Supersede makes the AOF count as missing, so that Open writes a new base. The files stay until then. REQUIRES: Bad returns nil.
+func (a *AOF) Supersede() {
+	a.dirMu.Lock()
+	defer a.dirMu.Unlock()
+	a.dir.Supersede()
 }
 
 // WithFiles calls f with the manifest and all data files, while no rewrite can rename or delete them. It lists

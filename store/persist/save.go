@@ -62,6 +62,8 @@ type Options struct {
 	GuardLoad      func() (reserve func(bytes int64) error)
 	// Ended is called when a save or a Manager's AOF rewrite has ended and its result is visible. It must not block. May be nil.
 	Ended func()
+	// Replace runs a function that may give the RDB file other content, and returns its error. It may block. May be nil.
+	Replace func(replace func() error) error
 }
 
 // The refusals of SAVE and BGSAVE, in Redis' words (without the "ERR ").
@@ -140,6 +142,9 @@ func NewSaver(o Options) *Saver {
 	if o.Ended == nil {
 		o.Ended = func() {}
 	}
+	if o.Replace == nil {
+		o.Replace = func(replace func() error) error { return replace() }
+	}
 	now := o.Now()
 	return &Saver{o: o, steady: steadyClock{now}, clean: o.Store.Stats().Changes, lastSave: now.Unix(), savedAt: now.Unix(), lastTook: -1}
 }
@@ -151,6 +156,9 @@ func (p *Saver) MarkClean() {
 	p.clean = changes
 	p.mu.Unlock()
 }
+
+// Changes returns the number of changes to the store so far.
+func (p *Saver) Changes() int64 { return p.o.Store.Stats().Changes }
 
 // Failed reports whether the last background save failed; while it does, and there are save
 // points, Redis refuses writes (stop-writes-on-bgsave-error). It costs one atomic load.
@@ -301,6 +309,10 @@ func (p *Saver) Abandon() bool {
 // Supersede runs rename, which gives the RDB file other contents than ours, while no save is about to do the same: one
 // that runs is stopped. REQUIRES: as Cancel.
 func (p *Saver) Supersede(rename func() error) error {
+	return p.o.Replace(func() error { return p.supersede(rename) })
+}
+
+func (p *Saver) supersede(rename func() error) error {
 	for {
 		p.Cancel()
 		p.mu.Lock()
@@ -328,6 +340,10 @@ func (p *Saver) WhileIdle(rename func() error) error {
 // Adopt runs rename, which makes a snapshot that somebody else wrote the RDB file; changes is what the store's Changes
 // were at its cut. It does nothing when a save of a later cut has been made or is under way.
 func (p *Saver) Adopt(changes int64, rename func() error) error {
+	return p.o.Replace(func() error { return p.adopt(changes, rename) })
+}
+
+func (p *Saver) adopt(changes int64, rename func() error) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.job != nil || changes < p.clean {
@@ -525,7 +541,7 @@ func (p *Saver) write(ctx context.Context, st Settings, snap *snapshot.Snapshot,
 		}
 		return err
 	}
-	if err = fs.Rename(temp, final); err != nil {
+	if err = p.o.Replace(func() error { return fs.Rename(temp, final) }); err != nil {
 		_ = fs.Remove(temp)
 		listener(RenameFailed{Temp: name, Final: st.Filename, Dir: st.Dir, Err: err})
 		return err

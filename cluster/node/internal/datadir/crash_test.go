@@ -79,7 +79,7 @@ func start(t *testing.T, disk *crashDisk, v Settings, p *promises) (*server, sha
 	s := &server{t: t, disk: disk, promised: p, store: keys, journal: journal.New(strings.Repeat("a", 40), 0, 0, true)}
 	s.config.Store(&v)
 	s.Open(disk, func() Settings { return *s.config.Load() }, persist.NewManager(persist.Options{
-		Store: keys, Source: snapshot.NewSource(keys), FS: disk, Now: time.Now, PID: 9999999,
+		Store: keys, Source: snapshot.NewSource(keys), FS: disk, Now: time.Now, PID: 9999999, Replace: s.ReplaceRDB,
 		Settings: func() persist.Settings { return persist.Settings{Dir: v.Dir, Filename: v.DBFilename, Checksum: true} },
 	}, s.journal, func() persist.AOFSettings { // write performs the fsync of appendfsync always
 		return persist.AOFSettings{
@@ -91,12 +91,14 @@ func start(t *testing.T, disk *crashDisk, v Settings, p *promises) (*server, sha
 		require.NotRegexp(t, `temp-(\d|previous|rewrite|sync)|\.new`, name, "a temporary file is left")
 	}
 	s.checkKept()
+	s.must(s.ChooseFiles())
 	exports, _ := s.migrationFiles().ReadExports()
 	require.Contains(t, p.exports, string(exports))
 
 	recovery := s.Inspect(shard.Config{Cluster: v.Cluster, Strict: v.Cluster}).Recovery
 	require.False(t, recovery.Replaced, "the server's own files count as a restore")
 	err = s.load()
+	s.Loaded()
 	s.must(s.DropDeparture())
 	if p.damaged != nil && errors.Is(err, persist.ErrDamaged) {
 		s.must(s.RenewProof())
@@ -111,7 +113,7 @@ func start(t *testing.T, disk *crashDisk, v Settings, p *promises) (*server, sha
 	}
 	s.promise(func(p *promises) { p.acked = min(p.acked, loaded) })
 	if v.AppendOnly {
-		if at := s.TakeResumePoint(); at != nil {
+		if at := s.ResumePoint(); at != nil {
 			require.Equal(t, loaded, at.Offset, "the resume point describes other data")
 		}
 		s.must(s.OpenAOF(t.Context()))
@@ -201,7 +203,7 @@ func (s *server) close() {
 
 func (s *server) shutDown() {
 	if s.settings().AppendOnly {
-		s.SaveResumePoint(rdb.Replication{Offset: s.store.TotalKeys()})
+		s.SaveResumePoint(&rdb.Replication{Offset: s.store.TotalKeys()})
 	}
 	s.must(s.MarkComplete())
 	s.close()
@@ -343,6 +345,10 @@ func lifecycle(t *testing.T, v Settings) (points []crashPoint) {
 		s.must(s.migrationFiles().WriteExports([]byte(text)))
 		s.promise(func(p *promises) { p.exports = []string{text} })
 	}
+	for range 2 { // also beside an AOF, which must win afterwards
+		s.must(s.files.Save(t.Context()))
+		s.write()
+	}
 	s.syncFromFile()
 	s.write()
 	s.fullSync()
@@ -369,18 +375,45 @@ func lifecycle(t *testing.T, v Settings) (points []crashPoint) {
 	return points
 }
 
+// rollback runs a server with an AOF, without one, and with one again. It returns the crash points from the second run on, whose
+// servers all start with an AOF.
+func rollback(t *testing.T, v Settings) (points []crashPoint) {
+	disk, p := newCrashDisk(), &promises{kept: []generation{{}}, exports: []string{""}}
+	require.NoError(t, errors.Join(disk.Mkdir(v.Dir), disk.SyncDir("/")))
+	s, _ := start(t, disk, v, p)
+	s.write()
+	s.must(s.files.Save(t.Context()))
+	s.shutDown()
+	p.kept = append(p.kept, s.dataFiles())
+	disk.before = func(op string) { points = append(points, crashPoint{op, disk.killedLocked(), *p}) }
+	for _, v.AppendOnly = range []bool{false, true} {
+		s, _ = start(t, disk, v, p)
+		for range 2 {
+			s.write()
+			s.save()
+		}
+		s.shutDown()
+	}
+	return points
+}
+
 func TestCrashAtEveryFileOperation(t *testing.T) {
-	for name, v := range map[string]Settings{
-		"standalone RDB": {},
-		"standalone AOF": {AppendOnly: true},
-		"cluster RDB":    {Cluster: true},
-		"cluster AOF":    {Cluster: true, AppendOnly: true, FsyncAlways: true},
+	for name, c := range map[string]struct {
+		Settings
+		run func(*testing.T, Settings) []crashPoint
+	}{
+		"standalone RDB": {Settings{}, lifecycle},
+		"standalone AOF": {Settings{AppendOnly: true}, lifecycle},
+		"cluster RDB":    {Settings{Cluster: true}, lifecycle},
+		"cluster AOF":    {Settings{Cluster: true, AppendOnly: true, FsyncAlways: true}, lifecycle},
+		"rollback":       {Settings{AppendOnly: true}, rollback},
 	} {
+		v := c.Settings
 		v.Dir, v.DBFilename, v.AppendDirname, v.AppendFilename, v.StateFile = "/data", "dump.rdb", "aof", "log", "/nodes.conf"
 		t.Run(name, func(t *testing.T) {
 			random := rand.New(rand.NewPCG(1, 2))
 			none, some := func(int) int { return 0 }, func(n int) int { return random.IntN(n + 1) }
-			for i, at := range lifecycle(t, v) {
+			for i, at := range c.run(t, v) {
 				for _, crash := range []struct {
 					name string
 					disk *crashDisk

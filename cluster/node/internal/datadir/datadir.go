@@ -5,9 +5,11 @@
 //
 //   - Inspect reports the files as complete only if they hold every acknowledged write.
 //   - Inspect reports a restore only if something other than the node has changed the files.
+//   - ChooseFiles accepts the files unless something other than the node has changed them, and chooses the newer ones.
 //   - The kept generation is whole, and is deleted only for a newer one or on a full disk.
 //
-// A start calls Open and Inspect, loads the files, and calls DropDeparture, OpenAOF and RenewProof before it accepts writes.
+// A start calls Open, ChooseFiles and Inspect, loads the files, and calls Loaded, DropDeparture, OpenAOF and RenewProof before it
+// accepts writes.
 // A clean shutdown saves, and calls SaveResumePoint, MarkComplete and RecordDeparture.
 package datadir
 
@@ -47,9 +49,10 @@ type Dir struct {
 	log      *logging.Log
 	exports  string // the export log, which stays beside the state file after CONFIG SET dir
 
-	lastRun  shutdownRecord
-	kept     keptFiles
-	fullDisk fullDisk
+	lastRun   shutdownRecord
+	kept      keptFiles
+	fullDisk  fullDisk
+	snapshots snapshotTracker
 }
 
 // Open cleans up after a crash. A nil base selects disk.OS. REQUIRES: files uses base, and has not begun to write.

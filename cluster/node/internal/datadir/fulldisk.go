@@ -54,6 +54,7 @@ func (d *Dir) OpenAOF(ctx context.Context) error {
 	case err != nil:
 		return err
 	default:
+		d.aofIsCurrent()
 		if err = d.probeSpace(d.settings()); err == nil {
 			return nil
 		}

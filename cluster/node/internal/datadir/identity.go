@@ -35,6 +35,12 @@ func (d *Dir) identify(v Settings) (id identity, isAOF bool, err error) {
 	if !isAOF { // an RDB file is also loaded in place of a missing AOF
 		paths = []string{v.rdbPath()}
 	}
+	id, err = d.describe(paths...)
+	return id, isAOF, err
+}
+
+// describe lists all paths, even after an error.
+func (d *Dir) describe(paths ...string) (id identity, err error) {
 	for _, path := range paths {
 		info, statErr := d.fs.Stat(path)
 		if statErr != nil {
@@ -42,8 +48,19 @@ func (d *Dir) identify(v Settings) (id identity, isAOF bool, err error) {
 		}
 		id = append(id, fileIdentity{filepath.Base(path), info.Size, info.Modified, path})
 	}
-	return id, isAOF, err
+	return id, err
 }
+
+// sizes is the stamp of an AOF.
+func (id identity) sizes() (stamp string) {
+	for _, f := range id {
+		stamp += fmt.Sprintf("%s %d\n", f.Name, f.Size)
+	}
+	return stamp
+}
+
+// rdbStamp is the stamp of an RDB file.
+func (id identity) rdbStamp() string { return fmt.Sprintf("%d %d\n", id[0].Size, id[0].Modified) }
 
 func (id identity) equal(other identity) bool {
 	return slices.EqualFunc(id, other, func(a, b fileIdentity) bool {
@@ -55,14 +72,12 @@ func (id identity) equal(other identity) bool {
 func (d *Dir) stamp(v Settings) (stamp string, _ error) {
 	switch id, isAOF, err := d.identify(v); {
 	case isAOF:
-		for _, f := range id {
-			stamp += fmt.Sprintf("%s %d\n", f.Name, f.Size)
-		}
+		stamp = id.sizes()
 	case v.AppendOnly: // the RDB file proves nothing about a missing AOF
 	case err != nil:
 		return "", err
 	default:
-		stamp = fmt.Sprintf("%d %d\n", id[0].Size, id[0].Modified)
+		stamp = id.rdbStamp()
 	}
 	return stamp, nil
 }

@@ -106,6 +106,7 @@ func (d *Dir) syncsAlways(v Settings) bool {
 // AOFComplete has the contract of persist.AOFObserver.Complete.
 func (d *Dir) AOFComplete(complete bool) {
 	if complete {
+		d.aofIsCurrent()
 		d.MarkAlways()
 	} else if err := d.DropProof(); err != nil {
 		d.log.Warn("{error}", zap.Error(err))

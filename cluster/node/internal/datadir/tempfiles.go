@@ -18,7 +18,7 @@ var (
 	tempRDBName    = regexp.MustCompile(`^temp-(?:sync-(?:to|from|spill|tail|base|old|copy)-)?([1-9]\d{0,6})\.rdb$`)
 	tempProbeName  = regexp.MustCompile(`^temp-probe-([1-9]\d{0,6})$`)
 	tempAOFName    = regexp.MustCompile(`^temp-rewriteaof-(?:bg-)?([1-9]\d{0,6})\.aof$`)
-	tempRecordName = regexp.MustCompile(`\.(?:complete|shutdown|exports)\.temp-([1-9]\d{0,6})$`)
+	tempRecordName = regexp.MustCompile(`\.(?:complete|shutdown|exports|resume)\.temp-([1-9]\d{0,6})$`)
 )
 
 // otherProcessRuns reports whether pid may be another server that shares the directory. A file with our own ID is from an
