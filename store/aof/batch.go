@@ -12,7 +12,6 @@ type Batch struct {
 	Ends    []int64    // the offset behind each
 	From    int64      // the offset before the first
 	Err     error      // why there are no more, as of Reader.Next
-	ErrAt   int64      // Reader.Offset then
 
 	Checked  bool  // the file has checksums here
 	Verified int64 // Reader.Verified at the end of the batch
@@ -31,7 +30,7 @@ func (r *Reader) Fill(b *Batch) {
 	for size := int64(0); size < batchBytes && len(b.Records) < batchRecords; size = r.from - b.From {
 		argv, err := r.next()
 		if err != nil {
-			b.Err, b.ErrAt = err, r.from
+			b.Err = err
 			break
 		}
 		b.Records, b.Ends = append(b.Records, argv), append(b.Ends, r.from)

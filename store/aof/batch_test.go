@@ -42,7 +42,6 @@ func TestReadAhead(t *testing.T) {
 			if over = b.Err != nil; over {
 				_, err := plain.Next()
 				require.Equal(t, err, b.Err)
-				require.Equal(t, plain.Offset(), b.ErrAt)
 			}
 		}
 		stop()

@@ -124,7 +124,7 @@ func (s Source) positionFrom(v verifier) (Position, error) {
 	}
 	defer f.Close()
 	r := NewReader(f, v.verified)
-	r.sum = v
+	r.sum, r.size = v, s.Size
 	for err == nil {
 		_, err = r.Next()
 	}

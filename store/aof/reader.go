@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"strconv"
 
 	"github.com/sextantdb/sextant/resp"
@@ -24,6 +25,8 @@ type FormatError struct {
 	Offset int64  // in the file, of the record
 	Reason string // of ErrFormat
 	Err    error  // ErrTruncated or ErrFormat
+	// TornAt is, for ErrFormat, the last offset at which the file could end after a torn write of this record. It is -1 if there is none.
+	TornAt int64
 }
 
 func (e *FormatError) Error() string {
@@ -54,6 +57,7 @@ type Reader struct {
 	in   *bufio.Reader
 	from int64 // offset of the next record
 	pos  int64 // what was taken from in
+	size int64 // see SetSize
 	repl positionTracker
 	sum  verifier
 
@@ -65,8 +69,11 @@ type Reader struct {
 
 // NewReader reads records from src, whose first byte has that offset in the file.
 func NewReader(src io.Reader, offset int64) *Reader {
-	return &Reader{in: bufio.NewReaderSize(src, readerBytes), from: offset, pos: offset}
+	return &Reader{in: bufio.NewReaderSize(src, readerBytes), from: offset, pos: offset, size: math.MaxInt64}
 }
+
+// SetSize tells r the size of the file, so that it does not read an argument that is incomplete.
+func (r *Reader) SetSize(size int64) { r.size = size }
 
 // Offset is the place behind the last record that Next returned.
 func (r *Reader) Offset() int64 { return r.from }
@@ -151,7 +158,11 @@ func (r *Reader) line() ([]byte, error) {
 	line, err := r.in.ReadSlice('\n')
 	r.pos += int64(len(line))
 	if errors.Is(err, bufio.ErrBufferFull) {
-		return line[:64], r.bad("a line of more than %d bytes", len(line))
+		tornAt := r.pos - int64(len(line))
+		if bytes.ContainsAny(line[:1], "*$#") {
+			tornAt = r.pos - 1
+		}
+		return line[:64], r.badFrom(tornAt, "a line of more than %d bytes", len(line))
 	}
 	if start := r.pos - int64(len(line)); err == nil && start == r.from {
 		err = r.sum.line(line, start)
@@ -163,6 +174,9 @@ func (r *Reader) line() ([]byte, error) {
 
 // word reads n bytes and their line end.
 func (r *Reader) word(n int64) error {
+	if n > r.size-r.pos {
+		return r.broken(io.ErrUnexpectedEOF, nil, 0)
+	}
 	for n > 0 {
 		step := int(min(n, stepBytes))
 		at := len(r.buf)
@@ -189,7 +203,7 @@ func (r *Reader) word(n int64) error {
 		return r.broken(err, nil, 0)
 	}
 	if end != [2]byte{'\r', '\n'} {
-		return r.bad("an argument is not followed by CRLF")
+		return r.badFrom(r.pos-1, "an argument is not followed by CRLF")
 	}
 	r.sum.add(end[:])
 	return nil
@@ -202,18 +216,21 @@ func (r *Reader) broken(err error, line []byte, head byte) error {
 		return err
 	}
 	if len(line) > 0 && line[0] != head && line[0] != '#' {
-		return r.bad("'%s' is not a valid command header", line)
+		return r.badFrom(r.pos-int64(len(line)), "'%s' is not a valid command header", line)
 	}
 	return &FormatError{Offset: r.from, Err: ErrTruncated}
 }
 
-func (r *Reader) bad(format string, args ...any) error {
+func (r *Reader) bad(format string, args ...any) error { return r.badFrom(-1, format, args...) }
+
+// badFrom is bad with FormatError.TornAt.
+func (r *Reader) badFrom(tornAt int64, format string, args ...any) error {
 	for i, a := range args {
 		if b, ok := a.([]byte); ok {
 			args[i] = printable(b)
 		}
 	}
-	return &FormatError{Offset: r.from, Reason: fmt.Sprintf(format, args...), Err: ErrFormat}
+	return &FormatError{Offset: r.from, Reason: fmt.Sprintf(format, args...), Err: ErrFormat, TornAt: tornAt}
 }
 
 // printable is a piece of a file for a message.

@@ -180,6 +180,7 @@ func (l *aofFile) load(ctx context.Context) error {
 		}
 	}
 	l.reader = aof.NewReader(in, offset)
+	l.reader.SetSize(l.size)
 	if err := l.commands(ctx, l.reader); err != nil {
 		return err
 	}
@@ -334,42 +335,27 @@ func (l *aofFile) checkBase() error {
 	return nil
 }
 
-// zeroTail reports whether the file from offset on is the beginning of a record and then zeros to the end: what
+// zeroTail reports whether err is about the beginning of a record and then zeros to the end: what
 // a file system leaves of a write when the length came to the disk and the bytes did not.
-func (l *aofFile) zeroTail(offset int64) bool {
-	if !l.last {
+func (l *aofFile) zeroTail(err error) bool {
+	format, ok := errors.AsType[*aof.FormatError](err)
+	if !ok || !l.last || format.TornAt < 0 {
 		return false
 	}
-	open := func() (io.ReadCloser, bool) {
-		src, err := l.source().OpenAt(offset)
-		return src, err == nil
-	}
-	src, ok := open()
-	if !ok {
-		return false
-	}
-	var end, at int64 // of what is not zero, behind offset
-	buf := make([]byte, 64<<10)
-	for {
-		n, err := src.Read(buf)
-		if head := bytes.TrimRight(buf[:n], "\x00"); len(head) > 0 {
-			end = at + int64(len(head))
-		}
-		if at += int64(n); err != nil {
-			ok = errors.Is(err, io.EOF)
-			break
-		}
-	}
-	_ = src.Close()
-	if !ok || end == at {
-		return false
-	}
-	if src, ok = open(); !ok {
+	src, err := l.source().OpenAt(format.TornAt)
+	if err != nil {
 		return false
 	}
 	defer src.Close() //nolint:errcheck // only read
-	_, err := aof.NewReader(io.LimitReader(src, end), offset).Next()
-	return errors.Is(err, aof.ErrTruncated) || errors.Is(err, io.EOF)
+	for buf := make([]byte, 64<<10); ; {
+		n, err := src.Read(buf)
+		if len(bytes.TrimRight(buf[:n], "\x00")) > 0 {
+			return false
+		}
+		if err != nil {
+			return errors.Is(err, io.EOF)
+		}
+	}
 }
 
 // cut ends the file at offset because what follows is not whole, if that may be.

@@ -90,7 +90,7 @@ func (l *aofFile) source() aof.Source {
 // stopError judges why the reader has stopped in b. It returns nil at the end of the file and at a torn write.
 func (l *aofFile) stopError(b *aof.Batch) error {
 	err := b.Err
-	if errors.Is(err, io.EOF) || errors.Is(err, aof.ErrTruncated) || errors.Is(err, aof.ErrFormat) && l.zeroTail(b.ErrAt) {
+	if errors.Is(err, io.EOF) || errors.Is(err, aof.ErrTruncated) || l.zeroTail(err) {
 		if err = l.reader.CheckGaps(l.source()); err == nil {
 			return nil
 		}
