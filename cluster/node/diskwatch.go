@@ -21,7 +21,7 @@ const (
 	diskWarnEvery  = 10 * time.Minute
 )
 
-// diskWatch warns of a disk that is too small for the data files. It has its own goroutine, because a disk can hang.
+// diskWatch fits the AOF to the disk, and warns of a disk that is too small for the data files. It has its own goroutine, because a disk can hang.
 type diskWatch struct {
 	warning atomic.Pointer[[]health.Finding] // written by run
 }
@@ -40,6 +40,7 @@ func (w *diskWatch) run(quit <-chan struct{}, log *logging.Log, config func() *c
 		if sample, err := sampleDisk(config(), data, files); err == nil { // the next write reports a broken disk
 			found := forecast.Observe(sample)
 			w.warning.Store(&found)
+			files.AOF.LimitSize(forecast.AOFLimit())
 			if len(found) > 0 && time.Since(logged) >= diskWarnEvery {
 				logged = time.Now()
 				log.Warn("The disk is too small: {problem}. {advice}", zap.String("problem", found[0].Summary), zap.String("advice", found[0].Advice))
@@ -59,7 +60,7 @@ func sampleDisk(v *config.Values, data *store.Store, files *persist.Manager) (s 
 		Data:     data.UsedBytes() + data.CompressionStats().SavedBytes,
 		Snapshot: aof.RewriteInProgress || files.Saving() || files.Loader.Progress().Loading, Loaded: files.Loader.Last().Keys,
 		Saves: len(v.Save) > 0, AppendOnly: aof.Enabled,
-		AOF: aof.CurrentSize, AOFBase: aof.BaseSize, RewritePercentage: v.AutoAOFRewritePercentage, RewriteMinSize: v.AutoAOFRewriteMinSize,
+		AOF: aof.CurrentSize, AOFBase: aof.BaseSize, RewritePercentage: v.AutoAOFRewritePercentage,
 	}
 	if !s.Saves && !s.AppendOnly {
 		return s, nil

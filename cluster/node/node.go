@@ -535,6 +535,9 @@ func (n *node) runCron(beat <-chan time.Time) {
 		select {
 		case <-n.quit:
 			return
+		case <-n.aof.LimitReached():
+			n.autoSave()
+			continue
 		case <-beat:
 		}
 		if n.cronPaused.Load() {
@@ -546,14 +549,7 @@ func (n *node) runCron(beat <-chan time.Time) {
 		n.search.TrimCursors()
 		n.info.SampleRates()
 		n.mode.Tick()
-		n.syncFiles.autoSave.Lock()
-		if !n.stopping() && !n.filesAhead() {
-			if !n.repl.Status().Beside && !n.repl.FileAhead() {
-				n.saver.Cron()
-			}
-			n.aof.Cron()
-		}
-		n.syncFiles.autoSave.Unlock()
+		n.autoSave()
 		n.dropIdleCode(round)
 		if round%10 == 0 {
 			n.sampleMemory()

@@ -55,6 +55,19 @@ func (n *node) saveSettings(v *config.Values) persist.Settings {
 	return s
 }
 
+// autoSave starts the save or the rewrite that is due.
+func (n *node) autoSave() {
+	n.syncFiles.autoSave.Lock()
+	defer n.syncFiles.autoSave.Unlock()
+	if n.stopping() || n.filesAhead() || n.cronPaused.Load() {
+		return
+	}
+	if !n.repl.Status().Beside && !n.repl.FileAhead() {
+		n.saver.Cron()
+	}
+	n.aof.Cron()
+}
+
 // preImageBound returns the limit on a snapshot's copy-on-write memory; 0 derives it from the data size.
 func preImageBound(v *config.Values) int64 {
 	if v.SnapshotMemoryLimit == 0 && v.MaxMemory > 0 {

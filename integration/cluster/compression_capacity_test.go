@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -20,11 +21,12 @@ func TestStatusAndLogWarnOfASmallDisk(t *testing.T) {
 	n := g.Nodes[1]
 	warns := func() bool { return strings.Contains(g.Tool("status", g.Nodes[0].Addr()), "the data files need about") }
 	require.False(t, warns())
-	n.Must("CONFIG", "SET", "auto-aof-rewrite-min-size", "900000000gb")
+	require.NoError(t, os.WriteFile(n.Path("dump.rdb"), nil, 0o600))
+	require.NoError(t, os.Truncate(n.Path("dump.rdb"), 8<<40)) // a sparse file, from which the node estimates its next snapshot
 	n.AwaitOutput("The disk is too small")
 	require.True(t, warns())
 	g.Tool("check", n.Addr())
-	n.Must("CONFIG", "SET", "auto-aof-rewrite-min-size", "1mb")
+	n.Must("SAVE")
 	n.Await("the warning ends", func() bool { return !warns() })
 }
 

@@ -83,6 +83,8 @@ type AOF struct {
 	failed  atomic.Pointer[error]
 	sleep   atomic.Int64 // DEBUG AOF-FLUSH-SLEEP, ns
 
+	space spaceLimit
+
 	tap atomic.Pointer[Tap] // of the last session; written under mu
 
 	loadedEnd atomic.Pointer[fileEnd] // of the last file with data that Load has read; nil if its position is unknown
@@ -128,6 +130,8 @@ func NewAOF(o AOFOptions) *AOF {
 	}
 	a := &AOF{o: o, born: o.Now(), stats: rewriteStats{took: -1}, ended: make(chan struct{})}
 	a.now, a.urgent = make(chan struct{}, 1), make(chan struct{}, 1)
+	a.space.reached = make(chan struct{}, 1)
+	a.LimitSize(NoSpaceLimit)
 	a.journal, a.observer = journalLog{o.Journal}, o.Observer
 	var err error
 	if a.dir, err = a.openDir(); err != nil {

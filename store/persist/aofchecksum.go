@@ -52,7 +52,7 @@ func (s *session) writeRecords(parts [][]byte, size int, whole bool) (int, error
 		s.trailer = s.appendTrailer(s.trailer, size, at)
 	}
 	n, err := s.log.WriteVector(append(parts, s.trailer))
-	s.a.size.Add(int64(n))
+	s.a.space.grown(s.a.size.Add(int64(n)))
 	if n >= size {
 		s.head = append(s.head, s.trailer[n-size:]...) // the unwritten part of the trailer
 		return size, err

@@ -112,7 +112,7 @@ func (a *AOF) tryScheduled() {
 	}
 }
 
-// Cron starts a rewrite that is scheduled, needed after a failed fsync, or due to the file's growth. Call it
+// Cron starts a rewrite that is scheduled, needed after a failed fsync, or due to the file's growth or to LimitSize. Call it
 // several times a second, except while loading. It locks no stripes.
 func (a *AOF) Cron() {
 	a.tryScheduled()
@@ -129,7 +129,8 @@ func (a *AOF) Cron() {
 	large := st.RewritePercentage > 0 && size > st.RewriteMinSize && grown >= st.RewritePercentage &&
 		rested(now, a.restUntil, grown, st.RewritePercentage)
 	repair := a.sess != nil && a.sess.needsRewrite() && a.Failed() == nil
-	if !large && !repair {
+	crowded := st.RewritePercentage > 0 && size >= a.space.due()
+	if !large && !repair && !crowded {
 		return
 	}
 	held, tell := a.limit.holds(a.failures, now)
@@ -139,10 +140,13 @@ func (a *AOF) Cron() {
 	if held {
 		return
 	}
-	if repair {
+	switch {
+	case repair:
 		a.o.Listener(AOFProblem{Err: errNeedsRewrite})
-	} else {
+	case large:
 		a.o.Listener(AOFGrown{Percent: grown})
+	default:
+		a.o.Listener(AOFCrowded{Bytes: size})
 	}
 	a.startLocked()
 }
@@ -225,7 +229,7 @@ func (a *AOF) commitBase(j *rewrite, temp string, isRDB bool, next *aof.Log) err
 	if initial && next != nil {
 		a.o.Listener(AOFRenamed{What: "incr", From: a.dir.TempIncr(), To: incr.Name})
 	}
-	_, all := a.dir.Sizes()
+	baseBytes, all := a.dir.Sizes()
 	a.mu.Lock()
 	completed := false // the files hold all data for the first time, or again
 	if s := j.sess; s != nil && a.sess == s {
@@ -239,7 +243,7 @@ func (a *AOF) commitBase(j *rewrite, temp string, isRDB bool, next *aof.Log) err
 		}
 	}
 	a.size.Store(all)
-	a.baseSize = all
+	a.baseSize, a.space.rewritten = all, baseBytes
 	a.mu.Unlock()
 	a.Commit() // the writer may have waited for a disk that works
 	if completed {
@@ -466,6 +470,7 @@ func (a *AOF) finish(j *rewrite, err error) {
 	}
 	j.cancel(nil)
 	a.mu.Lock()
+	a.space.arm()
 	if a.job = nil; j.again {
 		a.startLocked()
 	}

@@ -1,10 +1,11 @@
-// Package diskspace predicts whether a node's disk can hold its next AOF rewrite and save. It only warns, and does no I/O.
+// Package diskspace predicts whether a node's disk can hold its next AOF rewrite and save, and when that rewrite must start. It does no I/O.
 package diskspace
 
 import (
 	"fmt"
 
 	"github.com/sextantdb/sextant/cluster/membership/health"
+	"github.com/sextantdb/sextant/store/persist"
 )
 
 // Sample is the state of a node's data and files. All sizes are in bytes.
@@ -21,7 +22,6 @@ type Sample struct {
 	AOF               int64 // all of its files
 	AOFBase           int64 // AOF after the last rewrite or load
 	RewritePercentage int64 // auto-aof-rewrite-percentage
-	RewriteMinSize    int64 // auto-aof-rewrite-min-size
 }
 
 const (
@@ -62,6 +62,21 @@ func (f *Forecast) Observe(s Sample) []health.Finding {
 	return f.warning
 }
 
+// AOFLimit returns the size at which the AOF must be rewritten: when it has taken half of its room, which leaves the other half to
+// the new base and to the writes meanwhile. There is no limit if the new base would not fit.
+func (f *Forecast) AOFLimit() int64 {
+	s := f.idle
+	snapshot, room := int64(f.nextSnapshot(s.Data)), s.Free+s.AOF
+	if s.Saves {
+		room -= max(snapshot-s.RDB, 0)
+	}
+	limit := max(room/2, persist.LeastGrown(snapshot))
+	if !s.AppendOnly || max(limit, s.AOF)+snapshot > s.Free+s.AOF {
+		return persist.NoSpaceLimit
+	}
+	return limit
+}
+
 // learn notices a new snapshot by the size of its file.
 func (f *Forecast) learn(s Sample) {
 	data := f.idle.Data
@@ -96,7 +111,7 @@ func peak(s Sample, snapshot float64) float64 {
 	}
 	if s.AppendOnly {
 		if s.RewritePercentage > 0 {
-			aof = max(aof, float64(s.RewriteMinSize), max(float64(s.AOFBase), snapshot)*(1+float64(s.RewritePercentage)/100))
+			aof = max(aof, float64(persist.LeastGrown(int64(snapshot))))
 		}
 		aof += snapshot / rewriteLogShare
 	}
