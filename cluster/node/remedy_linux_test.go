@@ -178,3 +178,14 @@ func TestProtectedModeInAContainer(t *testing.T) {
 	spawn(t, []string{"container=oci"}, "--dir", t.TempDir(), "--bind", proc.IsolatedAddress, "--port", port).AwaitOutput("Ready to accept connections")
 	require.Regexp(t, "^-DENIED Redis is running in protected mode .* to the container's command", dialTo(t, "tcp", net.JoinHostPort(proc.IsolatedAddress, port)).read())
 }
+
+func TestOwnSnapshotOpensInAReadOnlyDirectory(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	writer := launch(t, dir)
+	writer.Must("SET", "k", "v")
+	writer.Shutdown("SAVE")
+	require.FileExists(t, filepath.Join(dir, "dump.rdb.complete"))
+	restrict(t, dir, 0o500)
+	spawnUnprivileged(t, "--dir", dir, "--save", "").AwaitReply("v", "GET", "k")
+}

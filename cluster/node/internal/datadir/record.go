@@ -2,12 +2,15 @@ package datadir
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/sextantdb/sextant/cluster/shard"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -84,10 +87,15 @@ func (s *shutdownRecord) setProofUnlessDropped(v Settings, proof string, drops u
 }
 
 func (s *shutdownRecord) dropProof(v Settings) error {
-	return s.retract(v, func(r *shard.Record) {
+	err := s.retract(v, func(r *shard.Record) {
 		r.Proof = ""
 		s.proofDrops.Add(1)
 	})
+	readOnly := errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission)
+	if readOnly && !v.Cluster && !v.AppendOnly { // only elections and the load of an AOF rely on the proof
+		return nil
+	}
+	return err
 }
 
 // add keeps the previous record if it fails.
