@@ -248,7 +248,7 @@ func (n *node) clusterDeps(v *config.Values, savedShared clustermode.SavedShared
 	return clustermode.Deps{
 		Env: envOf(n),
 		TLS: n.tls, ACL: n.acl, Pulse: &n.pulse, Store: n.store, Scripts: n.scripts, Search: n.search,
-		Repl: n.repl, Commits: n.commits, Shard: n.shard, Markers: n.markers, Files: newDataFiles(n), Slowlog: n.slowlog, Disk: &n.diskCalls,
+		Repl: n.repl, Commits: n.commits, Shard: n.shard, Markers: n.markers, Files: newDataFiles(n), AOF: n.aof, Slowlog: n.slowlog, Disk: &n.diskCalls,
 		SavedShared: savedShared, Recovery: n.boot.Recovery, DataPresent: n.files.HasData(),
 		NewScripts: n.newScripts, EnforceACL: func(change acl.Change) { n.enforce(nil, change) },
 		OverheadBytes: n.besidesNow, StalledFor: n.stall.Duration, DataNotReady: n.dataNotReady, SampleReplication: n.sampleReplication,

@@ -113,7 +113,7 @@ func (w *World) startUnit(r *rng, s *server) {
 	for _, key := range w.drawKeys(r) {
 		write := !readOnly && r.pct(75)
 		read := txn.Op{Call: unitCall(verbRead, key, o.number), Slot: w.slotOf(key), Write: write}
-		change := txn.Op{Call: unitCall(verbWrite, key, o.number), Slot: w.slotOf(key), Write: true}
+		change := txn.Op{Call: unitCall(verbWrite, key, o.number), Slot: w.slotOf(key), Write: true, Receives: planned && key%2 == 0}
 		readKeys = append(readKeys, key)
 		if write {
 			writes, writeKeys = append(writes, change), append(writeKeys, key)

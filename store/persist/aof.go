@@ -72,6 +72,7 @@ type AOF struct {
 	born     time.Time     // immutable; see age
 	now      chan struct{} // capacity 1: a round has ended, clients wait
 	urgent   chan struct{} // capacity 1: see Expedite
+	syncDue  chan struct{} // capacity 1: see SyncSoon
 
 	writer  atomic.Pointer[session]
 	on      atomic.Bool  // state is not AOFOff
@@ -83,7 +84,8 @@ type AOF struct {
 	failed  atomic.Pointer[error]
 	sleep   atomic.Int64 // DEBUG AOF-FLUSH-SLEEP, ns
 
-	space spaceLimit
+	syncWanted atomic.Int64 // the journal total of the last SyncSoon; written under mu
+	space      spaceLimit
 
 	tap atomic.Pointer[Tap] // of the last session; written under mu
 
@@ -129,7 +131,7 @@ func NewAOF(o AOFOptions) *AOF {
 		o.Listener = func(Event) {}
 	}
 	a := &AOF{o: o, born: o.Now(), stats: rewriteStats{took: -1}, ended: make(chan struct{})}
-	a.now, a.urgent = make(chan struct{}, 1), make(chan struct{}, 1)
+	a.now, a.urgent, a.syncDue = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{}, 1)
 	a.space.reached = make(chan struct{}, 1)
 	a.LimitSize(NoSpaceLimit)
 	a.journal, a.observer = journalLog{o.Journal}, o.Observer

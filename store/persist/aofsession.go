@@ -228,6 +228,8 @@ func (s *session) await(gather *time.Timer, lastWrite time.Time) sessionEvent {
 				continue
 			}
 			return sessionEvent{}
+		case <-a.syncDue:
+			return sessionEvent{}
 		case <-gather.C:
 			return sessionEvent{}
 		case <-s.timer.C:

@@ -40,6 +40,25 @@ func (a *AOF) SyncNow() (again bool) {
 	return false
 }
 
+// SyncsPeriodically reports whether a complete AOF is being synced every second.
+func (a *AOF) SyncsPeriodically() bool {
+	st := a.o.Settings()
+	durable, on := a.Fsynced()
+	return on && durable >= 0 && st.Fsync == FsyncEverySec && (!st.NoFsyncOnRewrite || !a.childActive())
+}
+
+// SyncSoon starts the background fsync of the journal so far without waiting for the end of the second. It does not block.
+func (a *AOF) SyncSoon() {
+	total := a.journal.Total()
+	a.mu.Lock()
+	a.syncWanted.Store(max(a.syncWanted.Load(), total))
+	a.mu.Unlock()
+	select {
+	case a.syncDue <- struct{}{}:
+	default:
+	}
+}
+
 // sync does what appendfsync asks for. more reports that the stream may hold more than was written.
 func (s *session) sync() (more bool) {
 	a := s.a
@@ -48,8 +67,9 @@ func (s *session) sync() (more bool) {
 	if s.clean() {
 		return false
 	}
-	switch st.Fsync {
-	case FsyncAlways:
+	wanted := s.synced.Load().total < a.syncWanted.Load()
+	switch {
+	case st.Fsync == FsyncAlways:
 		if s.gather.wait(now, s.at.total) > 0 {
 			return false
 		}
@@ -71,7 +91,7 @@ func (s *session) sync() (more bool) {
 		default:
 			return false
 		}
-	case FsyncEverySec:
+	case st.Fsync == FsyncEverySec || wanted:
 		if s.syncRunning {
 			if !s.slowLogged && now.Sub(s.lastSync) >= delayedAfter {
 				s.slowLogged = true
@@ -80,7 +100,7 @@ func (s *session) sync() (more bool) {
 			}
 			return false
 		}
-		if now.Sub(s.lastSync) < syncEvery || st.NoFsyncOnRewrite && a.childActive() {
+		if !wanted && (now.Sub(s.lastSync) < syncEvery || st.NoFsyncOnRewrite && a.childActive()) {
 			return false
 		}
 		if s.syncErr != nil && now.Sub(s.lastFail) < retryAfter {

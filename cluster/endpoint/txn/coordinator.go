@@ -15,6 +15,8 @@ type Op struct {
 	Slot slot.Slot
 	// Write is set if the call changes data. In a planned unit, it means that the plan may change the slot.
 	Write bool
+	// Receives is set for a planned write that stores a value which another write of the unit may remove.
+	Receives bool
 	// Joins is set for a check whose arguments may be appended to the previous check. Both must be parts of one client
 	// command, because an ACL selector has to allow all keys of a check.
 	Joins bool
@@ -83,8 +85,8 @@ type Result struct {
 	Err    string
 	// Replies belong to Unit.Ops, or to the result of Unit.Plan. A reply is nil if it was lost in a failure after the decision.
 	Replies [][]byte
-	// ReadTime is how long an aborted attempt took until its last reads were answered, its plan was complete, or a large
-	// intent timed out.
+	// ReadTime is how long an aborted attempt took until its last reads were answered, its plan was complete, a large
+	// intent timed out, or the wait for an intent's fsync ended.
 	ReadTime time.Duration
 	// Elapsed is how long an aborted attempt took in all.
 	Elapsed time.Duration
@@ -101,6 +103,7 @@ type part struct {
 	callAt   []int // for each of calls, its index in Result.Replies
 	joining  bool  // the last of lock.Checks has Op.Joins
 	member   int32 // of the last of lock.Checks
+	receives bool  // one of calls has Op.Receives
 	asked    bool  // it may have a hold or an intent
 	advanced bool  // it has confirmed or prepared
 }
@@ -258,10 +261,14 @@ func (c *Coordinator) partOf(s slot.Slot) *part {
 	return p
 }
 
+// chooseHome prefers a shard that receives a value, because a home needs one fsync for that, and another shard two.
 func (c *Coordinator) chooseHome() {
+	if i := slices.IndexFunc(c.parts, func(p *part) bool { return p.receives }); i >= 0 {
+		c.home = c.parts[i]
+	}
 	for _, p := range c.parts {
 		switch {
-		case len(p.calls) == 0:
+		case len(p.calls) == 0 || p == c.home:
 		case c.home == nil:
 			c.home = p
 		default:
@@ -275,7 +282,7 @@ func (c *Coordinator) next(p *part) *Request {
 	if len(p.calls) == 0 {
 		return &Request{Kind: Confirm, ID: c.id}
 	}
-	r := &Request{Kind: Prepare, ID: c.id, Calls: p.calls, Home: c.home.slot()}
+	r := &Request{Kind: Prepare, ID: c.id, Calls: p.calls, Home: c.home.slot(), Receives: p.receives && len(c.others) > 0}
 	if p == c.home {
 		r.Kind = Decide
 		for _, other := range c.others {
@@ -345,6 +352,7 @@ func (c *Coordinator) prepare() {
 		for i, op := range writes {
 			p := c.bySlot[op.Slot]
 			p.calls, p.callAt = append(p.calls, op.Call), append(p.callAt, i)
+			p.receives = p.receives || op.Receives
 		}
 		c.chooseHome()
 	}
@@ -365,7 +373,7 @@ func (c *Coordinator) prepare() {
 		}
 		pending++
 		c.net.Call(p.Node, c.next(p), c.timeouts.Hold+c.timeouts.Extension, func(got Response) {
-			if got.Status == Lost && Size(p.calls) > LargeBytes {
+			if got.Status == Lost && Size(p.calls) > LargeBytes || p.receives {
 				c.readTime = c.net.Now() - c.began
 			}
 			p.advanced = got.Status == OK

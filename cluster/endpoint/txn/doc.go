@@ -2,8 +2,8 @@
 // have no lock, clock, socket or goroutine, so cluster/sim runs them unchanged. They do not interpret commands: package
 // plan turns a client's request into a Unit, and package crossshard connects the machines to a node.
 //
-// The protocol is a two-phase commit. The entry node runs a Coordinator, and each primary a Participant. The written
-// shard with the lowest id is the home, and stores the outcome. A shard commits by waiting until its journal would
+// The protocol is a two-phase commit. The entry node runs a Coordinator, and each primary a Participant. One written
+// shard is the home, and stores the outcome. A shard commits by waiting until its journal would
 // survive a failover. Commands do not roll back, and every reason to refuse one is known before it runs, so the
 // protocol needs no undo:
 //
@@ -18,6 +18,8 @@
 // The unit is atomic because every intent is committed before the home decides, and the home keeps the decision until
 // every intent has been applied and committed. The slots of an intent stay locked until it ends, even across a
 // failover.
+//
+// A shard that receives a moved value also syncs its AOF in steps 2 to 4, so that a power failure cannot lose the value.
 //
 // Without contention, steps 1 and 2 are one round; see Order. With contention, requests share a unit; see Batcher.
 //

@@ -26,6 +26,8 @@ const (
 	Visible Durability = iota
 	// Durable means that the journal survives a failover, in async mode too.
 	Durable
+	// Synced is Durable, and also means that the AOF, if it is synced at all, has the journal on the disk.
+	Synced
 )
 
 // Write is one atomic change to a shard.
@@ -80,6 +82,7 @@ type hold struct {
 	since    time.Duration
 	deadline time.Duration // for the next request of the coordinator
 	intent   *Intent       // nil until the hold is prepared
+	receives bool          // Request.Receives of the intent
 	asking   bool          // an Inquire is outstanding
 }
 
@@ -122,11 +125,14 @@ type Participant struct {
 	intentBytes int64
 	decisions   map[ID]*decision
 	saved       []savedResults // oldest first
+	// unsynced has the units whose last step here has received a value that may not be on the disk yet. No other shard learns of
+	// that step before it is, or a power failure could keep the value's removal and undo its arrival.
+	unsynced map[ID]bool
 }
 
 // NewParticipant takes over the ledger of a new primary, which must not serve before it returns. off is 0 outside the simulator.
 func NewParticipant(s Shard, inherited *Record, t Timeouts, off Rule) *Participant {
-	p := &Participant{shard: s, timeouts: t, off: off, holds: map[ID]*hold{}, decisions: map[ID]*decision{}}
+	p := &Participant{shard: s, timeouts: t, off: off, holds: map[ID]*hold{}, decisions: map[ID]*decision{}, unsynced: map[ID]bool{}}
 	for _, in := range inherited.Intents {
 		h := &hold{id: in.ID, lock: &Lock{Exclusive: true}, since: s.Now(), intent: in}
 		if off != RuleInherit {
@@ -291,7 +297,9 @@ func (p *Participant) prepare(h *hold, r *Request, reply func(Response)) {
 		return
 	}
 	h.intent, h.deadline, p.intentBytes = in, p.holdDeadline(h.lock), p.intentBytes+size
-	p.commit(RuleCommitIntent, func() { reply(Response{Status: OK}) })
+	h.receives = r.Receives
+	p.received(h)
+	p.commit(RuleCommitIntent, h.id, func() { reply(Response{Status: OK}) })
 }
 
 // decide runs the home's commands, and journals the decision if other shards have intents. It releases the slots before
@@ -319,7 +327,9 @@ func (p *Participant) decide(h *hold, r *Request, reply func(Response)) {
 		return
 	}
 	p.decisions[h.id] = &decision{Decision: w.Record.Decisions[0], deadline: p.shard.Now() + p.timeouts.Hold}
-	p.commit(RuleCommitDecision, done)
+	h.receives = r.Receives
+	p.received(h)
+	p.commit(RuleCommitDecision, h.id, done)
 }
 
 // apply runs the intent for r.Slot, unless an earlier request has, and answers OK once the effects are committed. The
@@ -340,7 +350,7 @@ func (p *Participant) apply(r *Request, reply func(Response)) {
 		done.Results = p.saved[i].results
 		p.saved = slices.Delete(p.saved, i, i+1)
 	}
-	p.commit(RuleCommitApply, func() { reply(done) })
+	p.commit(RuleCommitApply, r.ID, func() { reply(done) })
 }
 
 // run runs the intent of a decided unit, and reports whether writes were possible.
@@ -352,6 +362,7 @@ func (p *Participant) run(h *hold) bool {
 	})
 	if ok {
 		p.drop(h)
+		p.received(h)
 		if len(p.saved) == MaxHolds {
 			p.saved = slices.Delete(p.saved, 0, 1)
 		}
@@ -418,13 +429,26 @@ func (p *Participant) drop(h *hold) {
 	p.regrant = true
 }
 
-// commit waits until the journal is durable, as rule requires.
-func (p *Participant) commit(rule Rule, done func()) {
-	if p.off == rule {
-		done()
-		return
+// received must follow each write of a unit's calls to the journal.
+func (p *Participant) received(h *hold) {
+	if h.receives {
+		p.unsynced[h.id] = true
 	}
-	p.shard.Commit(Durable, done)
+}
+
+// commit waits until the journal is durable, as rule requires for unit id.
+func (p *Participant) commit(rule Rule, id ID, done func()) {
+	switch {
+	case p.off == rule:
+		done()
+	case p.unsynced[id]:
+		p.shard.Commit(Synced, func() {
+			delete(p.unsynced, id)
+			done()
+		})
+	default:
+		p.shard.Commit(Durable, done)
+	}
 }
 
 // Uses reports whether a unit needs one of slots to stay on this shard.

@@ -109,6 +109,8 @@ type Request struct {
 	// Home is a slot of the home shard, and Others has a slot of each shard with an intent.
 	Home   slot.Slot
 	Others []slot.Slot
+	// Receives says that the Calls of a Prepare or Decide store a value that another shard gives up.
+	Receives bool
 	// Also are further units that a Forget applies to.
 	Also []ID
 	// Recovery is set if the sender is a participant.

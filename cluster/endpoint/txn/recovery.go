@@ -53,7 +53,7 @@ func (p *Participant) inquire(h *hold) {
 // intent. A coordinator must not inquire, because it would also get Aborted for a unit that has completed.
 func (p *Participant) answer(r *Request, reply func(Response)) {
 	if p.decisions[r.ID] != nil {
-		p.commit(RuleCommitDecision, func() { reply(Response{Status: OK}) })
+		p.commit(RuleCommitDecision, r.ID, func() { reply(Response{Status: OK}) })
 		return
 	}
 	ok := (p.off == RuleOwnerAborts || p.shard.Serves(r.Slot)) && (p.off == RuleReleaseOnAbort || p.abort(r.ID))
@@ -70,13 +70,13 @@ func (p *Participant) answer(r *Request, reply func(Response)) {
 	if p.off != RuleEpoch {
 		p.aborts++
 	}
-	p.commit(RuleCommitAbort, func() { reply(Response{Status: Aborted}) })
+	p.commit(RuleCommitAbort, r.ID, func() { reply(Response{Status: Aborted}) })
 }
 
 // complete has the other shards apply a decided unit, and then forgets it.
 func (p *Participant) complete(d *decision) {
 	d.applying = true
-	p.commit(RuleCommitDecision, func() {
+	p.commit(RuleCommitDecision, d.ID, func() {
 		pending, applied := len(d.Others), true
 		for _, s := range d.Others {
 			p.shard.Call(&Request{Kind: Apply, ID: d.ID, Slot: s, Recovery: true}, func(r Response) {

@@ -39,7 +39,8 @@ func (*isolatedPrimary) ShardLost(slot.Slot) bool                        { retur
 func (*isolatedPrimary) Leased() bool                                    { return true }
 func (*isolatedPrimary) Committed() bool                                 { return false }
 func (*isolatedPrimary) Waits() bool                                     { return false }
-func (*isolatedPrimary) Commit(context.Context, bool) error              { return nil }
+func (*isolatedPrimary) Commit(context.Context, txn.Durability) error    { return nil }
+func (*isolatedPrimary) Syncs() bool                                     { return false }
 func (*isolatedPrimary) Script(string) []byte                            { return nil }
 func (*isolatedPrimary) Library(string) []byte                           { return nil }
 func (*isolatedPrimary) Send(context.Context, bus.NodeID, [][]byte) Delivery {

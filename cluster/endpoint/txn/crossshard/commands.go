@@ -166,7 +166,7 @@ func (s *Service) resolve(c *command.Ctx) {
 			return func(w *resp.Writer) { w.Error("ERR This node is not a primary with that prepared transaction") }
 		case !resolved:
 			return func(w *resp.Writer) { w.Error("TRYAGAIN This primary has no lease, or is handing over its shard") }
-		case s.node.Commit(ctx, true) != nil:
+		case s.node.Commit(ctx, txn.Durable) != nil:
 			return func(w *resp.Writer) { w.Error(resp.ErrInDoubt) }
 		}
 		return (*resp.Writer).OK

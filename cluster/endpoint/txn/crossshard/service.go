@@ -50,8 +50,10 @@ type Node interface {
 	Leased() bool
 	// Waits reports whether ordinary replies wait for a commit.
 	Waits() bool
-	// Commit waits until the journal so far would survive a failover, and if durable is set a crash of the process.
-	Commit(ctx context.Context, durable bool) error
+	// Syncs reports whether txn.Synced needs an fsync that txn.Durable does not wait for.
+	Syncs() bool
+	// Commit waits until the journal so far would survive a failover, and from txn.Durable on a crash of the process.
+	Commit(ctx context.Context, d txn.Durability) error
 	// Committed reports whether a durable Commit would not have to wait.
 	Committed() bool
 	// Script returns the cached script with a SHA-1, and Library the code of the library with a function, or nil.

@@ -368,7 +368,10 @@ func (t *term) prefetch(calls []txn.Call) {
 }
 
 func (t *term) Commit(d txn.Durability, done func()) {
-	if d == txn.Visible && !t.s.node.Waits() || t.s.node.Committed() && t.s.node.Leased() && t.ctx.Err() == nil {
+	if d == txn.Synced && !t.s.node.Syncs() {
+		d = txn.Durable
+	}
+	if d == txn.Visible && !t.s.node.Waits() || d != txn.Synced && t.s.node.Committed() && t.s.node.Leased() && t.ctx.Err() == nil {
 		t.deferred = append(t.deferred, done)
 		return
 	}
@@ -377,7 +380,7 @@ func (t *term) Commit(d txn.Durability, done func()) {
 	t.unshipped = false // a wait sends the journal and the request for an acknowledgement in one write
 	t.s.running.spawn(func() {
 		defer close(finished)
-		err := t.s.node.Commit(t.ctx, d == txn.Durable)
+		err := t.s.node.Commit(t.ctx, d)
 		t.exec.Ship() // in case there was nothing to wait for
 		for err == nil && !t.s.node.Leased() {
 			sleep.For(t.ctx, leasePoll)

@@ -129,6 +129,9 @@ func (c *coder) request(r *txn.Request) {
 	if r.Kind == txn.Forget {
 		list(c, &r.Also, c.id)
 	}
+	if (r.Kind == txn.Prepare || r.Kind == txn.Decide) && c.optional(r.Receives) {
+		c.flag(&r.Receives)
+	}
 	if r.Kind != txn.Hold {
 		return
 	}

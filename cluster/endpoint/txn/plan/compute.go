@@ -231,6 +231,7 @@ func (x *sandbox) changes(before []keyState) (writes []txn.Op) {
 			continue
 		}
 		write := o.write("RESTORE", slices.Concat([][]byte{o.key, decimal(after.expireAt), after.payload, []byte("EVENTS")}, events)...)
+		write.Receives = len(after.payload) > 0
 		writes = append(writes, write)
 		if !x.spend(o.key, after.payload) {
 			return nil

@@ -89,7 +89,7 @@ func (b *builder) moveElement(c Command) {
 		case number(element) > b.maxBytes:
 			return nil, fixed(errorReply(ErrTooLarge))
 		default:
-			return []txn.Op{b.newOp(c.DB, pop, from), b.newOp(c.DB, push, to, bulk(element))}, fixed(element)
+			return []txn.Op{b.newOp(c.DB, pop, from), receiving(b.newOp(c.DB, push, to, bulk(element)))}, fixed(element)
 		}
 	})
 }
@@ -132,7 +132,7 @@ func (b *builder) moveElements(c Command) {
 			push = "LPUSH"
 			slices.Reverse(moved)
 		}
-		return []txn.Op{b.newOp(c.DB, pop, from, decimal(number(reply))), b.newOp(c.DB, push, slices.Insert(moved, 0, to)...)}, fixed(reply)
+		return []txn.Op{b.newOp(c.DB, pop, from, decimal(number(reply))), receiving(b.newOp(c.DB, push, slices.Insert(moved, 0, to)...))}, fixed(reply)
 	})
 }
 
@@ -151,7 +151,7 @@ func (b *builder) moveMember(c Command) {
 		case number(isMember) == 0:
 			return nil, fixed(isMember)
 		default:
-			return []txn.Op{b.newOp(c.DB, "SREM", from, member), b.newOp(c.DB, "SADD", to, member)}, fixed(isMember)
+			return []txn.Op{b.newOp(c.DB, "SREM", from, member), receiving(b.newOp(c.DB, "SADD", to, member))}, fixed(isMember)
 		}
 	})
 }

@@ -262,6 +262,12 @@ func (b *builder) newOp(db int, name string, args ...[]byte) txn.Op {
 	return txn.Op{Call: txn.Call{DB: db, Argv: append([][]byte{[]byte(name)}, args...)}, Slot: b.request.Groups.Of(args[0]), Write: true}
 }
 
+// receiving marks a write as the one that stores a moved value.
+func receiving(op txn.Op) txn.Op {
+	op.Receives = true
+	return op
+}
+
 // planned completes a unit whose writes depend on the replies to its probes. decide returns the writes, and a function
 // that builds the client's reply from their replies. Every probed shard checks that the client may run the original
 // command c.

@@ -14,6 +14,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/endpoint"
 	"github.com/sextantdb/sextant/cluster/endpoint/census"
+	"github.com/sextantdb/sextant/cluster/endpoint/txn"
 	"github.com/sextantdb/sextant/cluster/endpoint/txn/crossshard"
 	"github.com/sextantdb/sextant/cluster/endpoint/txn/plan"
 	"github.com/sextantdb/sextant/cluster/membership/health"
@@ -29,6 +30,8 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/lua"
 	"github.com/sextantdb/sextant/resp/observe"
+	"github.com/sextantdb/sextant/store/journal"
+	"github.com/sextantdb/sextant/store/persist"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -39,6 +42,8 @@ type crossShardNode struct {
 	cfg      *config.Config
 	agent    *clusterAgent
 	commits  *commit.Tracker
+	journal  *journal.Stream
+	aof      *persist.AOF
 	scripts  *lua.Engine
 	endpoint *endpoint.Endpoint
 }
@@ -70,12 +75,25 @@ func (c *crossShardNode) Route(slots ...slot.Slot) (v command.Verdict, last slot
 	return v, last
 }
 
-func (c *crossShardNode) Commit(ctx context.Context, durable bool) error {
+func (c *crossShardNode) Syncs() bool { return c.aof.SyncsPeriodically() }
+
+func (c *crossShardNode) Commit(ctx context.Context, d txn.Durability) error {
 	level := commit.Committed
-	if durable {
+	if d != txn.Visible {
 		level |= commit.Written
 	}
-	return c.commits.Wait(ctx, level)
+	if d != txn.Synced {
+		return c.commits.Wait(ctx, level)
+	}
+	synced := commit.Goal{Level: commit.Synced, Offset: c.journal.Offset()}
+	c.aof.SyncSoon()
+	if err := c.commits.Wait(ctx, level); err != nil {
+		return err
+	}
+	if err := c.commits.WaitFor(ctx, synced); !errors.Is(err, commit.ErrNoAOF) { // the AOF may have been turned off meanwhile
+		return err
+	}
+	return nil
 }
 
 func (c *crossShardNode) Committed() bool {

@@ -36,6 +36,7 @@ import (
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/disk"
 	"github.com/sextantdb/sextant/store/journal"
+	"github.com/sextantdb/sextant/store/persist"
 	"github.com/sextantdb/sextant/store/stat"
 )
 
@@ -53,6 +54,7 @@ type Deps struct {
 	Shard   *host.ShardDriver
 	Markers *host.Markers
 	Files   transfer.Files
+	AOF     *persist.AOF
 	Slowlog *observe.Slowlog
 	Disk    *disk.Watch
 
@@ -126,7 +128,10 @@ func New(d Deps) (*Mode, error) {
 	data := &ownCopy{d.Config, d.Store, d.Repl.Stream, c.strict, c.servesReaders}
 	c.endpoint = newEndpoint(d.Env, a, dialer, c.shared.mayForward, func() *relay { return c.relay }, data, d.Scripts)
 	c.relay = newRelay(a, pubLinks{c.wire}, d.Shard, c.endpoint, c.shared.receive, c.tickets)
-	c.crossShard = crossshard.New(&crossShardNode{cfg: d.Config, agent: a, commits: d.Commits, scripts: d.Scripts, endpoint: c.endpoint}, d.Store)
+	c.crossShard = crossshard.New(&crossShardNode{
+		cfg: d.Config, agent: a, commits: d.Commits, scripts: d.Scripts, endpoint: c.endpoint,
+		journal: d.Repl.Stream, aof: d.AOF,
+	}, d.Store)
 	c.ledger = migrate.NewLedger(func() string { return a.Self().String() }, func(e *journal.Effects) { d.Repl.Stream.Append(e) })
 	c.lost = &lostSlots{spawn: d.Spawn, groups: d.Store.Groups}
 	c.groups = c.newKeyGroups()

@@ -132,7 +132,7 @@ func (c *Mode) fsyncFindings() []health.Finding {
 	}
 	return []health.Finding{{
 		Code: "cross-shard-writes-without-fsync", Severity: health.Warning, ClusterWide: true,
-		Summary: "cross-shard writes run without appendfsync always, so a power failure of a whole shard can lose or duplicate a value that is being moved",
-		Advice:  "Keep the keys of such moves on one shard with a key group, or run CONFIG SET appendfsync always on the endpoint.",
+		Summary: "cross-shard writes run without appendfsync always, so a power failure of a whole shard can leave a transaction half applied, and a moved value in both keys",
+		Advice:  "Keep the keys of such writes on one shard with a key group, or run CONFIG SET appendfsync always on the endpoint.",
 	}}
 }
