@@ -16,7 +16,7 @@ import (
 
 // snapshotTracker is what a run knows about the RDB files that it saves.
 type snapshotTracker struct {
-	mu sync.Mutex // serializes changes to the resume file, and guards the fields below; a leaf
+	mu sync.Mutex // serializes changes to the resume file, and guards the fields below; taken after AOF.dirMu, before AOF.mu
 
 	replacing     int    // running calls of ReplaceRDB
 	loadedChanges int64  // the store's changes after the load
