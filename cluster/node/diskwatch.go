@@ -33,10 +33,14 @@ func (w *diskWatch) findings() []health.Finding {
 	return nil
 }
 
-func (w *diskWatch) run(quit <-chan struct{}, log *logging.Log, config func() *config.Values, data *store.Store, files *persist.Manager) {
+// run also calls checkFiles at each check.
+func (w *diskWatch) run(quit <-chan struct{}, log *logging.Log, config func() *config.Values, data *store.Store, files *persist.Manager,
+	checkFiles func(),
+) {
 	var forecast diskspace.Forecast
 	var logged time.Time
 	for ticks := time.Tick(diskCheckEvery); ; {
+		checkFiles()
 		if sample, err := sampleDisk(config(), data, files); err == nil { // the next write reports a broken disk
 			found := forecast.Observe(sample)
 			w.warning.Store(&found)

@@ -49,9 +49,15 @@ func (n *node) saveResumePoint(flushed int64) {
 	at, end := n.repl.ResumePosition(), n.repl.Stream.End()
 	t.End()
 	release()
+	n.acceptBackup()
 	if end == flushed {
 		n.files.SaveResumePoint(at)
 	}
+}
+
+func (n *node) acceptBackup() {
+	history, _ := n.repl.Stream.History()
+	n.files.AcceptBackup(history.ID)
 }
 
 // resumeFromAOF tells replication about the loaded AOF, whose annotations end at position at (nil if unknown).

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -27,6 +29,27 @@ func requireKeys(t *testing.T, p *child, keys ...string) {
 	for _, key := range keys {
 		require.Equal(t, "1", c.do("EXISTS", key), "%s\n%s", key, p.Out)
 	}
+}
+
+// backUp overwrites the RDB file with a snapshot from a full sync, as redis-cli --rdb does.
+func backUp(t *testing.T, p *child, dir string) {
+	c := p.dial()
+	c.send("SYNC")
+	var size int
+	for {
+		line, err := c.r.ReadString('\n')
+		require.NoError(t, err)
+		if _, err := fmt.Sscanf(line, "$%d", &size); err == nil { // empty lines keep the link alive
+			break
+		}
+	}
+	snapshot := make([]byte, size)
+	_, err := io.ReadFull(c.r, snapshot)
+	require.NoError(t, err)
+	require.NoError(t, c.Close())
+	p.AwaitInfo("rdb_bgsave_in_progress", "0")
+	snapshot = append(snapshot, 0) // the node may have saved the same bytes
+	require.NoError(t, os.Rename(write(t, dir, "backup", string(snapshot)), filepath.Join(dir, "dump.rdb")))
 }
 
 func TestSnapshotOfARunWithoutAnAOFWins(t *testing.T) {
@@ -127,6 +150,16 @@ func TestAOFWinsOverASnapshotThatIsNotNewer(t *testing.T) {
 			require.NoError(t, err)
 			runOnce(t, dir, "late", withAOF...)
 			write(t, dir, "appendonly.aof.resume", string(record))
+		},
+		"a backup job before a stop": func(t *testing.T, dir string, p *child) {
+			backUp(t, p, dir)
+			p.Shutdown("NOSAVE")
+		},
+		"a backup job before a crash": func(t *testing.T, dir string, p *child) {
+			record := p.ReadFile("appendonly.aof.resume")
+			backUp(t, p, dir)
+			p.Await("the node notices the file", func() bool { return p.ReadFile("appendonly.aof.resume") != record })
+			p.Kill()
 		},
 		"files without a record": func(t *testing.T, dir string, p *child) {
 			p.Kill()

@@ -434,7 +434,7 @@ func (n *node) Start() error {
 	n.performTasks() // starts replication, applies the role and admits clients
 	n.goes(func() { n.secretFiles.run(n.quit) })
 	n.goes(func() { n.files.SeparateBase(n.quit) })
-	n.goes(func() { n.diskWatch.run(n.quit, n.log, n.cfg.Now, n.store, n.persist) })
+	n.goes(func() { n.diskWatch.run(n.quit, n.log, n.cfg.Now, n.store, n.persist, n.acceptBackup) })
 	n.goes(n.runRoleWorker)
 	n.goes(func() { n.runCron(beat) })
 	n.goes(func() { n.stall.Run(n.quit) })

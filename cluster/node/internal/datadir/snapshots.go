@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/store/aof"
+	"github.com/sextantdb/sextant/store/disk"
 )
 
 // This file keeps the snapshotRecord current, and applies choice.go at a start.
@@ -18,10 +19,11 @@ import (
 type snapshotTracker struct {
 	mu sync.Mutex // serializes changes to the resume file, and guards the fields below; taken after AOF.dirMu, before AOF.mu
 
-	replacing     int    // running calls of ReplaceRDB
-	loadedChanges int64  // the store's changes after the load
-	idleAOF       string // the stamp of an AOF that this run has found and never written, or ""
-	sharesAOF     bool   // another server has written the AOF during this run
+	replacing     int       // running calls of ReplaceRDB
+	loadedChanges int64     // the store's changes after the load
+	idleAOF       string    // the stamp of an AOF that this run has found and never written, or ""
+	sharesAOF     bool      // another server has written the AOF during this run
+	examined      disk.Info // the RDB file at the last AcceptBackup
 }
 
 // ChooseFiles must run before Inspect. It sets the AOF aside if the RDB file has newer data, and fails if either may have.
@@ -129,6 +131,30 @@ func (d *Dir) aofIsCurrent() {
 	defer t.mu.Unlock()
 	t.idleAOF, t.sharesAOF = "", false
 	d.recordSnapshots(v, knownSnapshot{Fingerprint: d.rdbFingerprint(v)})
+}
+
+// AcceptBackup records an RDB file that a backup job has written over the node's own, if it is from the given replication history.
+// The AOF has all of that history. Call it regularly while the node serves.
+func (d *Dir) AcceptBackup(history string) {
+	v, t := d.settings(), &d.snapshots
+	file, err := d.fs.Stat(v.rdbPath())
+	if _, on := d.aof.Fsynced(); err != nil || !on || d.aof.Waiting() {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if file == t.examined || t.replacing > 0 {
+		return
+	}
+	t.examined = file
+	if at, _ := d.files.Loader.PeekPosition(v.rdbPath()); at == nil || at.ID != history { // the next start reports such a file
+		return
+	}
+	d.updateResumeFile(v, func(f *resumeFile) {
+		if f.DBFilename == v.DBFilename {
+			f.Snapshots = []knownSnapshot{{Fingerprint: d.rdbFingerprint(v)}}
+		}
+	})
 }
 
 // ReplaceRDB implements persist.Options.Replace. The record allows the old and the new file until replace has returned.
