@@ -247,6 +247,7 @@ func (t *Txn) expire(p *place) {
 	t.noteBytes = append(t.noteBytes, entryKey(p.b)...)
 	p.st.expired.Add(1)
 	*t.s.versionOf(p.slot)++
+	t.trackChange(p)
 	if t.touch {
 		t.noteTouched(t.dbOf(p.space), entryKey(p.b), true)
 	}

@@ -198,6 +198,7 @@ func (r *Regrouping) Finish(t *Txn) {
 			t.moveToSlot(k.space, []byte(k.key), r.to.OfString(k.key))
 		}
 	}
+	t.spreadMarks()
 	r.s.groups.current.Store(r.to)
 	r.s.groups.epoch.Add(1)
 	r.s.generation.Add(1)

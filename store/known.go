@@ -71,6 +71,7 @@ func (t *Txn) find(p *place, key []byte) {
 	t.located = false // the caller may change the table
 	if !located || !t.knows(key) || t.found.space != t.space {
 		t.s.find(p, t.space, t.spotOf(key), key)
+		t.trackRead(p)
 		return
 	}
 	if invariants {

@@ -112,6 +112,11 @@ func (t *Txn) Scan(cursor uint64, count int, only *slot.Set, fn func(Entry)) uin
 	slotBits := bits.Len16(t.s.slotMask)
 	for sl, pos := int(cursor&uint64(t.s.slotMask)), reverse(cursor>>slotBits); ; sl, pos = sl+1, 0 {
 		next := t.s.nextOccupied(t.space, sl, only)
+		if t.tracker.enabled {
+			if busy, ok := t.lockSkipped(sl, next, only); !ok {
+				return uint64(busy)
+			}
+		}
 		if next == slot.Count {
 			return 0
 		}

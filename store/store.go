@@ -88,6 +88,8 @@ type Store struct {
 
 	noting atomic.Int64 // who asks for Touched notes: see NoteTouched
 
+	tracksKeys atomic.Bool // see TrackKeys
+
 	observer atomic.Pointer[Observer] // written with all stripes held
 
 	timed atomic.Bool // there is, or was, a hash with a field that expires
@@ -119,10 +121,10 @@ type stripe struct {
 	// What nearly every command writes is kept together, so that one cache line moves between event loops.
 	mu                          stripeLock
 	hits, misses, changes, used atomic.Int64
-	mark                        int64     // see Txn.SetMark
 	counted                     int64     // keys of database 0 at the last End
 	hidden                      *slot.Set // Store.hiddenSlots at the last End
-	_                           [56]byte
+	marks                       stripeMarks
+	_                           [32]byte
 
 	entries arena.Heap  // the keys' blocks
 	values  largeValues // payloads beyond inlineMax

@@ -64,6 +64,8 @@ type Txn struct {
 
 	img Image // scratch of preImage
 
+	tracker keyTracker
+
 	notes, touched         []note
 	noteBytes, touchedKeys []byte
 	scratch                []KeyNote // what Expired and Touched return
@@ -171,33 +173,6 @@ func (t *Txn) TryBeginStripe(s *Store, nowMs int64, stripe int) bool {
 	return t.tryLock(0, true) == noStripe
 }
 
-// SetMark leaves a number at the stripes held, for whoever holds one of them later. dispatch notes there how far the stream was
-// when they were changed last.
-func (t *Txn) SetMark(n int64) {
-	if t.only != nil {
-		t.only.mark = n
-		return
-	}
-	t.eachHeld(func(st *stripe) { st.mark = n })
-}
-
-// Mark is the greatest number that SetMark has left at the stripes held, if there are any.
-func (t *Txn) Mark() (n int64, held bool) {
-	if t.only != nil {
-		return t.only.mark, true
-	}
-	t.eachHeld(func(st *stripe) { n, held = max(n, st.mark), true })
-	return n, held
-}
-
-func (t *Txn) eachHeld(f func(*stripe)) {
-	for i, w := range t.held {
-		for ; w != 0; w &= w - 1 {
-			f(&t.s.stripes[i<<6+bits.TrailingZeros64(w)])
-		}
-	}
-}
-
 // Extend takes the stripe of one more slot into the open Txn, out of order. It waits for it until giveUp says so, and then
 // reports false. Two transactions that extend at once can deadlock, which giveUp must prevent. No other transaction holds
 // stripes while it waits for more.
@@ -260,6 +235,9 @@ func (t *Txn) reset(s *Store, nowMs int64) {
 	t.noteBytes, t.touchedKeys = t.noteBytes[:0], t.touchedKeys[:0]
 	if cap(t.notes)+cap(t.touched) > maxNotesKept || cap(t.noteBytes)+cap(t.touchedKeys) > maxNotesKept*16 {
 		t.notes, t.touched, t.noteBytes, t.touchedKeys, t.scratch = nil, nil, nil, nil, nil
+	}
+	if tracks := s.tracksKeys.Load(); tracks || t.tracker.enabled {
+		t.tracker.reset(tracks)
 	}
 	t.SelectDB(0)
 }

@@ -58,6 +58,9 @@ func (t *Txn) Changed(w *Watch) bool {
 	if w.rec == nil {
 		return false
 	}
+	if t.tracker.enabled {
+		t.trackRead(&place{space: int(t.s.spaces[w.rec.db].Load()), slot: w.slot, hash: t.s.hash([]byte(w.rec.key))})
+	}
 	if w.rec.version != w.version {
 		return true
 	}

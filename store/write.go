@@ -23,6 +23,7 @@ func (t *Txn) changing(p *place) {
 func (t *Txn) changed(p *place, key []byte) {
 	t.dirty++
 	*t.s.versionOf(p.slot)++
+	t.trackChange(p)
 	t.mutated = true
 	if t.s.evictionNow().policy.lrm() {
 		t.stampModified(p, key)
@@ -286,7 +287,8 @@ func (t *Txn) AmendEntry(e Entry, key []byte) value.Object {
 
 // placeOf is as much of the place of e, which Lookup found under key, as changing and changed need.
 func (t *Txn) placeOf(e Entry, key []byte) place {
-	p := place{st: e.st, b: e.b, space: t.space, slot: t.spotOf(key).Slot}
+	spot := t.spotOf(key)
+	p := place{st: e.st, b: e.b, space: t.space, slot: spot.Slot, hash: spot.Hash}
 	if invariants {
 		if t.s.findKey(&p, t.space, key); p.b != e.b {
 			panic("store: an entry is to be edited that has changed")
@@ -297,7 +299,8 @@ func (t *Txn) placeOf(e Entry, key []byte) place {
 
 // AmendedEntry: see AmendEntry.
 func (t *Txn) AmendedEntry(e Entry, key []byte) {
-	t.changed(&place{st: e.st, space: t.space, slot: t.spotOf(key).Slot}, key)
+	spot := t.spotOf(key)
+	t.changed(&place{st: e.st, space: t.space, slot: spot.Slot, hash: spot.Hash}, key)
 }
 
 // Amend is Edit for a change that may turn out to be none, or one that WATCH and Dirty should not
@@ -312,6 +315,7 @@ func (t *Txn) Amend(key []byte) (value.Object, bool) {
 
 func (t *Txn) amend(p *place) value.Object {
 	t.mutated = true
+	t.trackChange(p) // the bookkeeping of a consumer group is journaled without a call of changed
 	t.changing(p)
 	t.noteWrite(p)
 	off, _ := inlineAt(p.b)

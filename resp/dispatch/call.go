@@ -26,6 +26,9 @@ func (w *worker) call(cmd *command.Command, argv [][]byte) {
 	if cmd.Flags&command.RunsScript != 0 && w.d.feed.Active() { // before what it calls, and also when it cannot be run
 		w.showMonitors("", argv)
 	}
+	if cmd.Flags&command.WholeDB != 0 {
+		w.txn.TrackKeyspace()
+	}
 	mark := ctx.Out.Len()
 	switch c := w.client; {
 	case c.audit != nil && c.audit.mayConcern(&c.sess, cmd):

@@ -72,6 +72,8 @@ type Commit interface {
 	Need() int64
 	// Least is Need for what nobody has changed since the Commit came into force.
 	Least() int64
+	// Released returns a number that server.Release has been told.
+	Released() int64
 	// RoundEnded is called on a loop between the calls of a round and its replies. It may hold the
 	// loop up when what is to be committed has become too much. again asks for another round at once, because the
 	// commit waits a moment for what more there is. It may call l.HoldWriteReplies.
@@ -88,6 +90,7 @@ func (d *Dispatcher) SetCommit(c Commit, repliesWait bool) {
 	if repliesWait {
 		replies = rounds
 	}
+	d.store.TrackKeys(repliesWait)
 	d.rounds.Store(rounds)
 	d.commit.Store(replies)
 }
@@ -97,16 +100,16 @@ func (w *worker) publish(e *journal.Effects) int64 {
 	offset := w.d.sink.Append(e)
 	w.unshipped = true
 	if p := w.d.commit.Load(); p != nil {
-		w.txn.SetMark((*p).Need())
+		w.txn.SetMark((*p).Need(), (*p).Released())
 	}
 	return offset
 }
 
-// noteNeed notes what the reply of the call just run, or refused for what keys there are, needs: that is up to what its stripes
-// were changed last. A call that has none (PING) was told nothing of the data. REQUIRES: its stripes held.
+// noteNeed notes what the reply of the call just run, or refused for what keys there are, needs: the last change of the data
+// that it has used. A call without stripes (PING) was told nothing of the data. REQUIRES: its stripes held.
 func (w *worker) noteNeed() {
 	if p := w.d.commit.Load(); p != nil {
-		if mark, held := w.txn.Mark(); held {
+		if mark, held := w.txn.Mark((*p).Released()); held {
 			w.need = max(mark, (*p).Least())
 		}
 	}

@@ -24,7 +24,8 @@ type Executor struct {
 	out    resp.Writer
 	spare  []byte // unused memory for short replies
 
-	admitted *acl.User // as the last Admit found it
+	slots    []slot.Slot // of the last Begin
+	admitted *acl.User   // as the last Admit found it
 	script   scripts.Transaction
 	scripts  bool // the stripes were locked by BeginScripts
 }
@@ -96,6 +97,7 @@ func UnitFlags(cmd *command.Command, argv [][]byte) command.Flags {
 func (x *Executor) Begin(nowMs int64, slots []slot.Slot) {
 	w := x.w
 	w.nowMs, w.ended, w.room, x.script.Stops = nowMs, 0, housekeeping.Fits, 0
+	x.slots = append(x.slots[:0], slots...)
 	w.txn.Begin(w.d.store, nowMs, slots...)
 	w.ctx.Effects.Clear()
 	w.ctx.Effects.Off, w.ctx.Effects.Apart = !w.d.sink.Active(), false
@@ -194,8 +196,12 @@ func Executable(cmd *command.Command) bool {
 	return cmd.HasKeys() && cmd.Flags&special == 0
 }
 
-// Journal adds a command to the unit's effects without running it. REQUIRES: Begin.
-func (x *Executor) Journal(argv [][]byte) { x.w.ctx.Effects.Append(x.w.txn.DB(), argv...) }
+// Journal adds a command to the unit's effects without running it. A read of any key in the unit's slots waits for its commit,
+// because a successor that lacks the command may run the unit again. REQUIRES: Begin.
+func (x *Executor) Journal(argv [][]byte) {
+	x.w.txn.TrackSlots(x.slots)
+	x.w.ctx.Effects.Append(x.w.txn.DB(), argv...)
+}
 
 // End journals the effects as one unit, serves the blocked clients, and unlocks. Ship must follow soon if there were effects.
 func (x *Executor) End() {

@@ -28,7 +28,7 @@ type Tracker struct {
 
 	// Copies for the request path, written under mu.
 	repliesWait, fsync, holding, alone atomic.Bool
-	least                              atomic.Int64
+	least, released                    atomic.Int64
 	awaitsWrite                        atomic.Bool // some waiter has the level Written
 
 	mu    sync.Mutex
@@ -70,6 +70,7 @@ func (t *Tracker) advance(change func(*State)) []*Waiter {
 	rd := s.Advance()
 	if rd.Release != NoWait {
 		t.host.Release(rd.Release)
+		t.released.Store(rd.Release)
 	}
 	if rd.Report {
 		t.host.ReportChanged()
@@ -200,6 +201,9 @@ func (t *Tracker) RemoveReplica(id int64) { t.update(func(s *State) { s.RemoveRe
 
 // Least is State.Least. It takes no lock.
 func (t *Tracker) Least() int64 { return t.least.Load() }
+
+// Released returns the last argument of Host.Release, or 0. It takes no lock.
+func (t *Tracker) Released() int64 { return t.released.Load() }
 
 // Fsync reports whether replies wait for the fsync. It takes no lock.
 func (t *Tracker) Fsync() bool { return t.fsync.Load() }

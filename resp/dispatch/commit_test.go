@@ -1,0 +1,133 @@
+package dispatch_test
+
+import (
+	"bytes"
+	"math"
+	"os"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/resp/dispatch"
+	"github.com/sextantdb/sextant/resp/server"
+	"github.com/sextantdb/sextant/resp/session"
+	"github.com/sextantdb/sextant/store/slot"
+)
+
+// manualCommit is a dispatch.Commit that commits only when the test says so.
+type manualCommit struct {
+	r        *rig
+	released atomic.Int64
+}
+
+func newManualCommit(r *rig) *manualCommit {
+	m := &manualCommit{r: r}
+	r.d.SetCommit(m, true)
+	return m
+}
+
+func (m *manualCommit) Need() int64 {
+	m.r.tape.mu.Lock()
+	defer m.r.tape.mu.Unlock()
+	return m.r.tape.offset
+}
+
+func (*manualCommit) Least() int64                 { return math.MinInt64 }
+func (m *manualCommit) Released() int64            { return m.released.Load() }
+func (*manualCommit) RoundEnded(*server.Loop) bool { return false }
+
+func (m *manualCommit) release() {
+	end := m.Need()
+	m.r.srv.Release(end)
+	m.released.Store(end)
+}
+
+// write sends requests, and waits until the first of them is journaled.
+func (m *manualCommit) write(c *dialed, lines ...string) *dialed {
+	before := m.Need()
+	c.send(lines...)
+	require.Eventually(m.r.t, func() bool { return m.Need() > before }, time.Minute, time.Millisecond)
+	return c
+}
+
+// requireHeld checks that no reply has arrived after the loops have had time to send one.
+func (r *rig) requireHeld(clients ...*dialed) {
+	r.t.Helper()
+	r.awaitTicks(2)
+	for i, c := range clients {
+		require.Empty(r.t, string(c.buf), "client %d", i)
+		require.NoError(r.t, c.SetReadDeadline(time.Now().Add(10*time.Millisecond)))
+		_, err := c.Read(make([]byte, 1))
+		require.ErrorIs(r.t, err, os.ErrDeadlineExceeded, "client %d", i)
+	}
+}
+
+func TestReadWaitsOnlyForItsKeys(t *testing.T) {
+	r := newRig(t, nil, nil)
+	r.dial().send("MSET {s}old v {s}deleted v").want("+OK")
+	m := newManualCommit(r)
+	watcher := r.dial()
+	watcher.send("WATCH {s}0", "MULTI").want("+OK", "+OK")
+	writes := "MSET"
+	for i := range 500 {
+		writes += " {s}" + strconv.Itoa(i) + " v"
+	}
+	writer := m.write(r.dial(), writes)
+	m.write(writer, "DEL {s}deleted")
+
+	r.dial().send("GET {s}old", "MGET {s}old {s}absent", "MULTI", "EXISTS {s}old", "EXEC").
+		want("$1", "v", "*2", "$1", "v", "$-1", "+OK", "+QUEUED", "*1", ":1")
+	written, deleted := r.dial().send("MGET {s}old {s}7", "GET {s}old"), r.dial().send("GET {s}deleted")
+	listing := r.dial().send("KEYS *deleted")
+	r.requireHeld(writer, written, deleted, listing, watcher.send("EXEC"))
+
+	m.release()
+	writer.want("+OK", ":1")
+	written.want("*2", "$1", "v", "$1", "v", "$1", "v")
+	deleted.want("$-1")
+	listing.want("*0")
+	watcher.want("*-1")
+}
+
+func TestReadWaitsOnlyForTheExpiryOfItsKeys(t *testing.T) {
+	r := newRig(t, nil, nil)
+	r.d.SetAdmission(dispatch.Admission{Replica: true, ReadOnly: true}) // the key expires only after the promotion
+	require.NoError(t, r.d.NewApplier(session.Primary).Apply(bytes.Fields([]byte("SET {s}expiring v PX 1"))))
+	m := newManualCommit(r)
+	r.holdWrites(0)
+	require.Eventually(t, func() bool { return m.Need() > m.Released() }, time.Minute, time.Millisecond)
+
+	r.dial().send("GET {s}other").want("$-1")
+	expired := r.dial().send("GET {s}expiring")
+	r.requireHeld(expired)
+	m.release()
+	expired.want("$-1")
+}
+
+func TestReadWaitsForAFlushInATransaction(t *testing.T) {
+	r := newRig(t, nil, nil)
+	r.dial().send("SET old v").want("+OK")
+	m := newManualCommit(r)
+	m.write(r.dial(), "MULTI", "FLUSH", "SET new v", "EXEC")
+	reader := r.dial().send("GET old")
+	r.requireHeld(reader)
+	m.release()
+	reader.want("$-1")
+}
+
+func TestReadWaitsForTheRecordOfAUnitOnItsSlot(t *testing.T) {
+	r := newRig(t, nil, nil)
+	m := newManualCommit(r)
+	x := r.d.NewExecutor()
+	x.Begin(time.Now().UnixMilli(), []slot.Slot{slot.OfString("s")})
+	x.Call(0, 2, bytes.Fields([]byte("SET {s}a v")), nil, true, 0)
+	x.Journal([][]byte{[]byte("RECORD")})
+	x.End()
+	reader := r.dial().send("GET {s}b")
+	r.requireHeld(reader)
+	m.release()
+	reader.want("$-1")
+}
