@@ -270,6 +270,7 @@ const (
 	// Errors of strict mode that Redis does not have.
 	ErrLeaseExpired Error = "CLUSTERDOWN primary lease expired"
 	ErrInDoubt      Error = "INDOUBT write outcome unknown"
+	ErrReadInDoubt  Error = "CLUSTERDOWN the read depends on a write whose outcome is unknown"
 )
 
 // ErrUnwritten replaces the reply to a write that has executed, but that the AOF has failed to write.

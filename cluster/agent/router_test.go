@@ -134,6 +134,24 @@ func TestRouteStrict(t *testing.T) {
 	assert.Equal(t, command.Verdict{}, a.Route(q{Slot: 7, ReadOnly: true}))
 }
 
+func TestStrictPrimaryServesReadsWithoutItsLeaseIfAllowed(t *testing.T) {
+	for name, c := range map[string]struct {
+		allowed, serving, expired, write bool
+		want                             resp.Error
+	}{
+		"a read just after the deadline": {allowed: true, serving: true},
+		"a read after the expiry":        {allowed: true, expired: true},
+		"a write":                        {allowed: true, expired: true, write: true, want: resp.ErrLeaseExpired},
+		"a read before the election":     {allowed: true, want: resp.ErrLeaseExpired},
+		"a read by default":              {expired: true, want: resp.ErrLeaseExpired},
+	} {
+		v := testView(1)
+		v.ReadsWhenDown, v.Serving, v.LeaseExpired = c.allowed, c.serving, c.expired
+		a := routing(v, EndpointIP, 1000, &Strict{Leads: func() bool { return true }})
+		assert.Equal(t, c.want, a.Route(command.RouteQuery{Slot: 7, Mono: 1000, Write: c.write}).Err, name)
+	}
+}
+
 // Whose word counts is known before anything is served, or led, under the record that says so: what counted in an earlier epoch,
 // or for a primary alone, would let replies go that nobody else has.
 func TestInSyncComesFirst(t *testing.T) {
@@ -178,6 +196,7 @@ func TestVersionChangesOnlyWithRouting(t *testing.T) {
 		"role":     func(v *topology.View) { v.Role, v.Primary = topology.RoleReplica, 1 },
 		"giving":   func(v *topology.View) { v.Giving = &topology.Giving{} },
 		"open":     func(v *topology.View) { v.OpenSlots[0].Peer = nodeID(3) },
+		"lease":    func(v *topology.View) { v.LeaseExpired = true },
 		"switch":   func(v *topology.View) { v.ReadsWhenDown = true },
 		"new node": func(v *topology.View) { v.Nodes = append(v.Nodes, topology.Node{ID: nodeID(4)}) },
 	} {

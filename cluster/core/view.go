@@ -72,6 +72,7 @@ func (m *Machine) publish() {
 		}
 	}
 	v.Serving, v.NotServing = m.serving()
+	v.LeaseExpired = !v.Serving && m.leader.lease.expires != 0 && m.leader.leaseRefusal() == leaseExpired
 	v.Incarnation, v.Complete = m.inc, m.knowsTopology() && !m.dormant()
 	v.Leading = !m.isReplica() && !m.probation.active && (!m.formed() || m.leader.leads(&v.Rec) && !m.data.resumed || v.Rec.IsZero() && v.Nodes[v.Me].SlotCount == 0)
 	if v.Leading && m.leader.leads(&v.Rec) {

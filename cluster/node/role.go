@@ -18,6 +18,7 @@ import (
 func (n *node) admit(a shard.Admission) {
 	n.log.SetReplica(a.Replica)
 	n.disp.SetAdmission(dispatchAdmission(a, n.loadPatience))
+	n.srv.SetHoldPolicy(holdPolicies[a.Uncommitted])
 }
 
 func dispatchAdmission(a shard.Admission, loadTimeout time.Duration) dispatch.Admission {

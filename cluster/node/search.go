@@ -35,15 +35,14 @@ func newSearch(n *node) *search.Service {
 		},
 		Writes: func() search.Writes { return n.disp },
 		Commit: func(ctx context.Context) error {
-			if !n.strict && !n.commits.Fsync() {
+			if n.strict {
+				return n.awaitCommitOfRead(ctx)
+			}
+			if !n.commits.Fsync() {
 				return nil
 			}
-			level := commit.Synced
-			if n.strict {
-				level = commit.Committed
-			}
-			err := n.commits.Wait(ctx, level)
-			if !n.strict && (errors.Is(err, commit.ErrDemoted) || errors.Is(err, commit.ErrNoAOF)) {
+			err := n.commits.Wait(ctx, commit.Synced)
+			if errors.Is(err, commit.ErrDemoted) || errors.Is(err, commit.ErrNoAOF) {
 				return nil // the reads of a replica do not wait
 			}
 			return err

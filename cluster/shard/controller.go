@@ -29,6 +29,7 @@ type Controller struct {
 
 	running        Task
 	failedShortage uint64 // the last shortage whose waiting writes were failed
+	leaseExpired   bool   // from View.LeaseExpired until the node serves again
 }
 
 type startupStage uint8
@@ -128,6 +129,7 @@ func (c *Controller) admission() Admission {
 		DiskError:           c.disk.Error,
 		Standby:             c.standby,
 		Holds:               c.holds,
+		Uncommitted:         c.uncommitted(),
 		RoleVersion:         last.RoleVersion,
 	}
 	if !c.cfg.Cluster {
@@ -151,6 +153,16 @@ func (c *Controller) admission() Admission {
 	return a
 }
 
+func (c *Controller) uncommitted() Uncommitted {
+	switch {
+	case !c.journal.holdsReplies || !c.leaseExpired:
+		return AwaitCommit
+	case c.view.ReadsWhenDown:
+		return FailWrites
+	}
+	return FailAll
+}
+
 // replacingData reports whether a load other than the one at startup leaves the data set incomplete.
 func (c *Controller) replacingData() bool { return c.loads&^LoadInBackground != 0 }
 
@@ -162,6 +174,7 @@ func (in Hold) apply(c *Controller, _ *Effects)     { c.holds = setBits(c.holds,
 
 func (in View) apply(c *Controller, _ *Effects) {
 	c.view = in
+	c.leaseExpired = in.LeaseExpired || c.leaseExpired && !in.Serving
 	if in.unmarked() {
 		c.journal.marker = bus.ShardMarker{}
 	}

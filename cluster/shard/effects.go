@@ -83,10 +83,21 @@ type Admission struct {
 	DiskError           string // if not "", writes are refused with it
 	Redirect            string // if not "", the address to which capable clients are redirected
 	Holds               HoldReason
+	Uncommitted         Uncommitted
 	// RoleVersion changes when a read-only refusal becomes void. A request is admitted before it is routed,
 	// so an election can come in between. If the version has changed by then, the request is admitted again.
 	RoleVersion uint8
 }
+
+// Uncommitted says what becomes of a reply that depends on a write which is not committed.
+type Uncommitted uint8
+
+// A strict primary whose lease has expired may never learn whether its writes survive, so its clients do not wait for that.
+const (
+	AwaitCommit Uncommitted = iota
+	FailAll                 // a write is in doubt, and a read is refused
+	FailWrites              // a write is in doubt, and a read is answered
+)
 
 // HoldReason is a set of reasons for which writes wait.
 type HoldReason uint8

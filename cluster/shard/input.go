@@ -3,6 +3,7 @@ package shard
 import (
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/topology"
 )
 
 // Config is what a controller starts with.
@@ -31,7 +32,14 @@ type Input interface {
 // View carries the fields of a topology.View. Step it before any request is routed by that view.
 type View struct {
 	Serving, Leading bool
+	LeaseExpired     bool
+	ReadsWhenDown    bool
 	Marker           bus.ShardMarker
+}
+
+// ViewOf returns the input for v.
+func ViewOf(v *topology.View) View {
+	return View{Serving: v.Serving, Leading: v.Leading, LeaseExpired: v.LeaseExpired, ReadsWhenDown: v.ReadsWhenDown, Marker: v.Marker}
 }
 
 // Role is a decision of the cluster machine. It replaces an earlier one that is still pending, but keeps its flushes.

@@ -138,6 +138,7 @@ func (s *server) execute(q request) {
 	}}
 	if !s.trySend(r) {
 		s.held = append(s.held, r)
+		s.failUncommitted()
 		s.syncAOF()
 	}
 }

@@ -124,6 +124,7 @@ func (s *server) step(in shard.Input) shard.Effects {
 			s.whenRunning(0, retry)
 		}
 		s.parked = nil
+		s.failUncommitted()
 	}
 	if e.Wake && !s.working {
 		s.working = true
@@ -229,6 +230,13 @@ func (s *server) failReplies() {
 	s.held = nil
 }
 
+// failUncommitted applies shard.Admission.Uncommitted. No simulated node allows reads when it is down.
+func (s *server) failUncommitted() {
+	if s.state.Admission.Uncommitted != shard.AwaitCommit {
+		s.failReplies()
+	}
+}
+
 // finishLoad ends the load at startup. The server opens its cluster state first, so this also needs a view.
 func (s *server) finishLoad() {
 	d, v := s.d, s.p.view
@@ -262,7 +270,7 @@ func (s *server) require(set core.InSync) {
 
 // setView runs before requests are routed by v.
 func (s *server) setView(v *topology.View) {
-	s.step(shard.View{Serving: v.Serving, Leading: v.Leading, Marker: v.Marker})
+	s.step(shard.ViewOf(v))
 	s.monitor.beforeView(v)
 	s.writeMarks(v)
 	s.commits.SetQuorum(commit.OwnQuorum(v))

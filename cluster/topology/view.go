@@ -149,6 +149,8 @@ type View struct {
 	// Effects.Lease. NotServing says why not.
 	Serving    bool
 	NotServing string
+	// LeaseExpired says that this node leads its shard, and that the lease which it held has run out. A handover does not count.
+	LeaseExpired bool
 	// Incarnation is this node's own. Leading says that its data is the shard's: it is a primary,
 	// and the one of record in this incarnation once there are records. Lease and handover do
 	// not matter here.

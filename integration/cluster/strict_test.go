@@ -181,7 +181,7 @@ func TestStrictTooFewCopies(t *testing.T) {
 	p.AwaitReply("OK", "SET", key, 1)
 	replica.Freeze()
 	require.Equal(t, "-INDOUBT write outcome unknown", p.Do("SET", key, 2))
-	// A read that arrives while the node is still failing the pending replies gets INDOUBT too.
+	// A read that arrives while the node is still failing the pending replies gets CLUSTERDOWN.
 	p.Await("serves reads", func() bool { return p.Do("GET", key) == "2" && p.Do("DBSIZE") == "1" })
 	require.Contains(t, p.Do("SET", key, 3), "-NOREPLICAS")
 	replica.Signal(syscall.SIGCONT)

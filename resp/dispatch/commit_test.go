@@ -11,11 +11,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/slot"
 )
+
+const inDoubt, readInDoubt = "-" + string(resp.ErrInDoubt), "-" + string(resp.ErrReadInDoubt)
 
 // manualCommit is a dispatch.Commit that commits only when the test says so.
 type manualCommit struct {
@@ -130,4 +133,30 @@ func TestReadWaitsForTheRecordOfAUnitOnItsSlot(t *testing.T) {
 	r.requireHeld(reader)
 	m.release()
 	reader.want("$-1")
+}
+
+func TestOnlyRequestsWithoutEffectFailAsReads(t *testing.T) {
+	r := newRig(t, nil, nil)
+	m := newManualCommit(r)
+	served, waiting := r.dial().waits(r, "BLPOP jobs 0"), r.dial().waits(r, "BLPOP idle 0")
+	c := m.write(r.dial(), "RPUSH jobs a", "LLEN jobs", "GET other", "MULTI", "LLEN jobs", "EXEC", "MULTI", "LLEN jobs", "SET k v", "EXEC")
+	r.srv.SetHoldPolicy(server.FailHeld)
+	c.want(inDoubt, readInDoubt, "$-1", "+OK", "+QUEUED", readInDoubt, "+OK", "+QUEUED", "+QUEUED", inDoubt)
+	served.want(inDoubt)
+	r.d.Demoted(resp.ErrUnblockedForce, time.Now().UnixMilli())
+	waiting.want(readInDoubt)
+}
+
+func TestReplyOfAJobFailsAfterTheJobHasEnded(t *testing.T) {
+	r := newSlowRig(t)
+	m := newManualCommit(r)
+	keys := "MSET"
+	for i := range 3000 {
+		keys += " " + strconv.Itoa(i) + " v"
+	}
+	m.write(r.dial(), keys)
+	c := r.dial().send("KEYS 2999", "SET behind v")
+	require.Eventually(t, func() bool { return r.s.DBSize(0) == 3001 }, time.Minute, time.Millisecond)
+	r.srv.Doubt(nil)
+	c.want(readInDoubt, inDoubt)
 }

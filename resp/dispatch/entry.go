@@ -41,7 +41,7 @@ func (e *Entry) TryRun(argv [][]byte) bool {
 	w := e.c.worker()
 	ran := e.c.hook().TryServe(hookPath{e.c}, argv)
 	if !ran {
-		w.need = 0
+		w.need = need{}
 	}
 	return ran
 }

@@ -31,6 +31,7 @@ type job struct {
 	next  int // the last result of steps.Step
 	body  resp.Writer
 	ns    int64 // spent so far
+	need  need  // of its reply
 
 	retired     int64 // Store.RetiredBytes when it was detached
 	needsMemory int64 // the bytes for which it waits for the budget instead of the jobQueue
@@ -221,6 +222,9 @@ func (j *job) reply(doubt resp.Error) {
 	w.after()
 	if silent {
 		calls.DiscardReply(c.out, mark)
+	}
+	if doubt == "" {
+		c.conn.HoldUntil(j.need.total, j.need.read)
 	}
 }
 

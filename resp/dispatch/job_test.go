@@ -177,10 +177,10 @@ func TestDoubtFailsTheReplyOfAJob(t *testing.T) {
 	r := newSlowRig(t)
 	c := r.dial().send("LONG steps", "WELL")
 	r.awaitJobs(1, 1)
-	r.eachConn(func(c *server.Conn) { c.Do(func() { c.HoldUntil(1) }) })
-	r.srv.Doubt("ERR unknown outcome", nil)
+	r.eachConn(func(c *server.Conn) { c.Do(func() { c.HoldUntil(1, false) }) })
+	r.srv.Doubt(nil)
 	r.long.released.Store(true)
-	c.want("-ERR unknown outcome", "+YES")
+	c.want(inDoubt, "+YES")
 }
 
 func TestKeysInSteps(t *testing.T) {

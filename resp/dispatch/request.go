@@ -132,7 +132,7 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 		calls.DiscardReply(c.out, mark)
 		c.out.Error(err)
 	}
-	w.journal(c, cmd)
+	w.journal(c, cmd, flags)
 	if calls.Writes(flags) && c.conn != nil {
 		c.conn.KeepReply()
 		if !w.ctx.Effects.Empty() {
@@ -271,7 +271,7 @@ func (w *worker) lockRouted(c *client, cmd *command.Command, flags command.Flags
 	w.txn.SelectDB(c.sess.DB())
 	w.txn.SetView(c.view(d, d.gates.Closed()))
 	if err := w.confirmRoute(c, cmd, r.Verdict); err != "" {
-		w.noteNeed()
+		w.noteNeed(true)
 		w.txn.End()
 		w.redirect(c, cmd, err)
 		return answered
@@ -350,7 +350,7 @@ func (w *worker) execute(c *client, cmd *command.Command, flags command.Flags, g
 
 // journal appends the request's effects, and notes the position that its reply depends on. REQUIRES: the stripes are still held,
 // so that each key's writes are journaled in execution order.
-func (w *worker) journal(c *client, cmd *command.Command) {
+func (w *worker) journal(c *client, cmd *command.Command, flags command.Flags) {
 	if e := &w.ctx.Effects; !e.Empty() {
 		e.Apart = cmd.Flags&command.TouchesArbitraryKeys != 0
 		c.sess.WriteOffset = w.publish(e)
@@ -361,7 +361,7 @@ func (w *worker) journal(c *client, cmd *command.Command) {
 		w.d.housekeeping.Wrote(&w.txn)
 	}
 	if w.d.commit.Load() != nil {
-		w.noteNeed()
+		w.noteNeed(hasNoEffect(flags))
 	}
 }
 

@@ -3,6 +3,7 @@ package dispatch
 import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/internal/calls"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/store/journal"
 )
@@ -105,28 +106,41 @@ func (w *worker) publish(e *journal.Effects) int64 {
 	return offset
 }
 
+// need is the commit that a reply waits for.
+type need struct {
+	total int64 // 0 if there is none
+	read  bool  // the request has had no effect
+}
+
+// hasNoEffect reports whether a client may be told that a request with these flags did not run, although it did.
+func hasNoEffect(flags command.Flags) bool { return !calls.Writes(flags) && flags&command.Admin == 0 }
+
 // noteNeed notes what the reply of the call just run, or refused for what keys there are, needs: the last change of the data
 // that it has used. A call without stripes (PING) was told nothing of the data. REQUIRES: its stripes held.
-func (w *worker) noteNeed() {
+func (w *worker) noteNeed(read bool) {
 	if p := w.d.commit.Load(); p != nil {
 		if mark, held := w.txn.Mark((*p).Released()); held {
-			w.need = max(mark, (*p).Least())
+			w.need = need{max(mark, (*p).Least()), read}
 		}
 	}
 }
 
 // holdReply keeps the reply that c was just given until it may leave. On the client's loop.
 func (w *worker) holdReply(c *client) {
-	if w.need != 0 {
-		c.conn.HoldUntil(w.need)
-		w.need = 0
+	if w.need.total == 0 {
+		return
 	}
+	if c.job != nil {
+		c.job.need = w.need
+	}
+	c.conn.HoldUntil(w.need.total, w.need.read)
+	w.need = need{}
 }
 
 // hold is holdReply for a call that has waited: others' changes may have led to its reply.
-func (d *Dispatcher) hold(c *client) {
+func (d *Dispatcher) hold(c *client, read bool) {
 	if p := d.commit.Load(); p != nil && c.conn != nil {
-		c.conn.HoldUntil((*p).Need())
+		c.conn.HoldUntil((*p).Need(), read)
 	}
 }
 

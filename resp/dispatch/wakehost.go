@@ -151,7 +151,7 @@ func (c ticketOwner) TicketChanged() { c.updateCost() }
 func (c ticketOwner) Answer(t *blocking.Ticket, reply func(w *resp.Writer)) {
 	out, d := c.out, c.w.d
 	out.Proto = c.sess.Proto()
-	mark := out.Len()
+	mark, wroteAt := out.Len(), c.sess.WriteOffset
 	reply(out)
 	c.audit.answered(out, mark)
 	if t.Cmd == nil || !onlyReads(t.Cmd) {
@@ -173,7 +173,7 @@ func (c ticketOwner) Answer(t *blocking.Ticket, reply func(w *resp.Writer)) {
 		c.invalidateForgotten(t)
 	}
 	if t.ForData() || t.Cmd.Flags&command.Write != 0 {
-		d.hold(c.client)
+		d.hold(c.client, t.Keyed() && c.sess.WriteOffset == wroteAt) // a pop that has taken nothing counts as a read
 	}
 	if t.Cmd != nil && t.Cmd.Flags&command.Write != 0 {
 		c.wrote(d.gates.Closed())

@@ -76,7 +76,7 @@ type worker struct {
 	finder    command.Finder
 	done      tally
 	commands  atomic.Int64 // calls run; written by the owner, read by anyone
-	need      int64        // what the reply being given waits for; 0: nothing. See Commit
+	need      need         // of the reply being given; see Commit
 	unshipped bool         // it may have appended to the journal since BeforeWrite
 	warmer    store.Warmer
 	prefetch  prefetcher

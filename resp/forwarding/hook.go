@@ -66,7 +66,6 @@ type Hook struct {
 // NewEntry turns a connection into an endpoint client. The caller must pass the Hook to Open before the first request.
 func NewEntry(conn *server.Conn, s *session.Session) *Hook {
 	s.SetEndpoint(true)
-	conn.CloseOnDoubt()
 	return &Hook{conn: conn, sess: s}
 }
 

@@ -96,7 +96,7 @@ type Conn struct {
 	muchOut     bool   // the last loan of a buffer was for much output
 	sentTotal   int64  // stream position of the next byte to send
 	mark        int64  // stream position where the running command's reply begins
-	holds       []hold // ascending by start
+	holds       []hold // in the order of the output, without overlap
 	softSinceMs int64  // since when above the soft limit; 0: below
 	deferred
 	timesharing
@@ -484,19 +484,6 @@ func (c *Conn) Class() Class { return Class(c.class.Load()) }
 // Pending returns how many reply bytes are not sent yet, pushes of other goroutines left out.
 func (c *Conn) Pending() int { return c.queueBytes + c.Out.Len() - c.outSent }
 
-// HoldUntil keeps back the reply of the running command, and everything behind it, until Server.Release has been
-// called with an offset ≥ off. Replies of earlier commands are not kept back. off may not be less than in earlier calls
-// for this connection. Call it after the reply is written or before, but inside Command or a function given to Do.
-func (c *Conn) HoldUntil(off int64) {
-	if off <= c.srv.released.Load() {
-		return
-	}
-	if n := len(c.holds); n > 0 && c.holds[n-1].off >= off {
-		return // the earlier hold keeps this reply back as well
-	}
-	c.addHold(len(c.holds), hold{off: off, start: c.mark})
-}
-
 // Detached is a connection that left its loop.
 type Detached struct {
 	Conn   net.Conn // blocking from now on; the new owner's
@@ -510,9 +497,6 @@ type Detached struct {
 func (c *Conn) Detach() (*Detached, error) {
 	return c.loop.detach(c)
 }
-
-// hold keeps back the output stream from start on until off is released, and the WriteLog has reached written.
-type hold struct{ off, written, start int64 }
 
 // position returns the stream position behind everything in Out.
 func (c *Conn) position() int64 {

@@ -85,7 +85,7 @@ func (c *Conn) Linger() {
 	c.CloseAfterReply()
 }
 
-// CloseOnDoubt makes Server.Doubt close the connection instead of replacing its held replies. On the loop.
+// CloseOnDoubt closes the connection if a held reply fails, instead of replacing that reply. On the loop.
 func (c *Conn) CloseOnDoubt() { c.noRecant = true }
 
 // Endpoint reports whether the client connected to one of the endpoint or reader ports of Options. Any goroutine.

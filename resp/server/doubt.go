@@ -2,77 +2,172 @@ package server
 
 import (
 	"bytes"
+	"io"
+	"slices"
 
 	"github.com/sextantdb/sextant/resp"
 )
 
-// Doubt gives every command whose reply is held back err for a reply and sends that: what HoldUntil waited for will not
-// come. It returns how many there were, when all loops have done so or stop is closed. Not for use on a loop.
-func (s *Server) Doubt(err resp.Error, stop <-chan struct{}) (replies int64) {
+// HoldPolicy says what becomes of a held reply whose offset has not been released.
+type HoldPolicy uint32
+
+const (
+	// AwaitRelease keeps the reply until Server.Release.
+	AwaitRelease HoldPolicy = iota
+	// FailHeld replaces the reply by an error.
+	FailHeld
+	// FailHeldWrites replaces the reply to a write by an error, and sends the reply to a read as it is.
+	FailHeldWrites
+)
+
+// Error returns the error that replaces a held reply under a policy other than AwaitRelease, or "" if the reply is sent as it is.
+func (p HoldPolicy) Error(read bool) resp.Error {
+	switch {
+	case !read:
+		return resp.ErrInDoubt
+	case p == FailHeld:
+		return resp.ErrReadInDoubt
+	}
+	return ""
+}
+
+// SetHoldPolicy applies p to the replies that are held now or later. It does not block. Any goroutine.
+func (s *Server) SetHoldPolicy(p HoldPolicy) {
+	if HoldPolicy(s.holdPolicy.Swap(uint32(p))) == p {
+		return
+	}
+	for _, l := range s.loops {
+		l.post(func() {}) // each round applies the policy
+	}
+}
+
+// Doubt applies FailHeld once, to the replies that are held now. It returns the number of replies to writes among them, when all loops
+// have done so or stop is closed. Not for use on a loop.
+func (s *Server) Doubt(stop <-chan struct{}) (writes int64) {
 	done := make(chan int64, len(s.loops))
 	for _, l := range s.loops {
-		if !l.post(func() { done <- l.doubt(err) }) {
+		if !l.post(func() { done <- l.doubt() }) {
 			done <- 0
 		}
 	}
 	for range s.loops {
 		select {
 		case n := <-done:
-			replies += n
+			writes += n
 		case <-stop:
-			return replies
+			return writes
 		}
 	}
-	return replies
+	return writes
 }
 
-func (l *Loop) doubt(err resp.Error) (replies int64) {
-	written := l.reviewLog()
+func (l *Loop) doubt() (writes int64) {
+	released := l.srv.released.Load()
 	for _, c := range l.holding {
-		c.holding = false
-		if c.noRecant {
-			l.releaseUntil(c, l.srv.released.Load(), written)
-		}
-		switch {
-		case c.gone || len(c.holds) == 0:
-		case c.noRecant:
-			replies += int64(len(c.holds))
+		if c.busy() && c.awaitsRelease(released) { // its output cannot change while a command runs further up the stack
 			c.Close(nil)
-		case c.busy(): // its reply is being written further up the stack
-			c.Close(nil)
-		default:
-			replies += c.recant(err)
+		} else {
+			writes += c.failHolds(FailHeld, released)
 		}
 	}
-	clear(l.holding)
-	l.holding = l.holding[:0]
-	l.hasHolds.Store(false)
-	return replies
+	return writes
 }
 
-// recant replaces each reply from the first held one on by err. Pushes among them stay.
-func (c *Conn) recant(err resp.Error) (replies int64) {
-	held := bytes.NewBuffer(c.cutOutput(c.holds[0].start))
-	c.holds, c.doubt = nil, err
-	if c.heldBack {
-		c.endHoldBack()
+func (c *Conn) awaitsRelease(released int64) bool {
+	return slices.ContainsFunc(c.holds, func(h hold) bool { return h.off > released })
+}
+
+// failHolds ends the holds that wait for Release as p says, and returns the number of replies to writes that it has failed.
+// REQUIRES: c is not busy if it has such holds.
+func (c *Conn) failHolds(p HoldPolicy, released int64) (writes int64) {
+	if c.gone || c.closeWhy != nil {
+		return 0
 	}
-	c.loop.acquireOutput(c)
-	in := resp.NewReader(held, resp.ReadLimits{})
-	for {
-		v, bad := in.ReadValue()
-		if bad != nil {
-			break // io.EOF: we wrote it ourselves
+	errorOf := func(h hold) resp.Error {
+		if h.off <= released {
+			return ""
 		}
-		if v.Kind == resp.KindPush {
-			v.AppendTo(&c.Out)
+		return p.Error(h.read)
+	}
+	switch {
+	case !c.awaitsRelease(released):
+	case c.noRecant:
+		writes = c.closeInDoubt(errorOf)
+	default:
+		writes = c.replaceHeld(errorOf)
+	}
+	c.loop.srv.Stats.InDoubt.Add(writes)
+	return writes
+}
+
+// closeInDoubt is replaceHeld after CloseOnDoubt.
+func (c *Conn) closeInDoubt(errorOf func(hold) resp.Error) (writes int64) {
+	for _, h := range c.holds {
+		if errorOf(h) != "" {
+			c.Close(nil)
+			if !h.read {
+				writes++
+			}
+		}
+	}
+	if c.closeWhy == nil {
+		c.keepHolds(slices.DeleteFunc(c.holds, func(h hold) bool { return h.written == 0 }))
+	}
+	return writes
+}
+
+// replaceHeld replaces the held replies for which errorOf returns an error, and returns the number of replies to writes among them. The
+// other output stays as it is. Only the holds that wait for the WriteLog remain.
+func (c *Conn) replaceHeld(errorOf func(hold) resp.Error) (writes int64) {
+	at, end := c.holds[0].start, c.position()
+	c.loop.unwritten.moveBack(c, at)
+	output := bytes.NewBuffer(c.cutOutput(at))
+	var reply bytes.Reader
+	values := resp.NewReader(&reply, resp.ReadLimits{})
+	c.loop.acquireOutput(c)
+	var kept []hold
+	for _, h := range c.holds {
+		if h.start > at {
+			c.Out.Raw(output.Next(int(h.start - at)))
+			at = h.start
+		}
+		if h.written != 0 {
+			kept = append(kept, hold{written: h.written, start: c.position()})
+		}
+		err := errorOf(h)
+		if err == "" {
 			continue
 		}
-		c.Out.Error(err)
-		replies++
+		if h.start == end && c.suspended {
+			c.doubt = err
+		}
+		reply.Reset(output.Next(int(h.end - at)))
+		if c.replaceReply(values, err) && !h.read {
+			writes++
+		}
+		at = h.end
 	}
-	c.loop.markDirty(c)
-	return replies
+	c.Out.Raw(output.Bytes())
+	c.keepHolds(kept)
+	return writes
+}
+
+// replaceReply writes the output of one command with err in place of its reply, and reports whether it had one. Pushes stay.
+func (c *Conn) replaceReply(output *resp.Reader, err resp.Error) (replaced bool) {
+	for {
+		switch v, bad := output.ReadValue(); {
+		case bad == io.EOF:
+			return replaced
+		case bad != nil: // the reply exceeds the limits of the reader
+			c.Close(nil)
+			return true
+		case v.Kind == resp.KindPush:
+			v.AppendTo(&c.Out)
+		default:
+			c.Out.Error(err)
+			replaced = true
+		}
+	}
 }
 
 // cutOutput takes the unsent output from a stream position on away and returns it.

@@ -26,7 +26,7 @@ func halfClosed(t *testing.T, requests string, maxClients int) (*Server, *Conn, 
 			c.SetShared()
 		}
 		c.Out.OK()
-		c.HoldUntil(offset)
+		c.HoldUntil(offset, false)
 		return true
 	}
 	s := serve(t, h, nil)

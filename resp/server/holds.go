@@ -5,6 +5,31 @@ import "slices"
 // maxHolds is the number of held replies at which a connection is paused.
 const maxHolds = 1 << 16
 
+// hold keeps back the output from start on until off is released, and the WriteLog has reached written. One of the two is 0.
+type hold struct {
+	off, written, start int64
+
+	// Only with off.
+	end  int64 // of the reply that depends on off; start if the command has not replied yet, or never does
+	read bool  // the command has had no effect
+}
+
+// HoldUntil keeps back the reply of the running command, and everything behind it, until Server.Release has been called with an
+// offset of at least off. Replies of earlier commands are not kept back. read says that the command has had no effect; see HoldPolicy.
+// REQUIRES: called after the reply is written, inside Command or a function given to Do. A command that replies later must call it again.
+func (c *Conn) HoldUntil(off int64, read bool) {
+	if off <= c.srv.released.Load() {
+		return
+	}
+	h := hold{off: off, start: c.mark, end: c.position(), read: read}
+	if n := len(c.holds); n > 0 && c.holds[n-1].end > h.start { // the same reply is held again
+		last := &c.holds[n-1]
+		last.off, last.end, last.read = max(last.off, off), h.end, last.read && read
+		return
+	}
+	c.addHold(len(c.holds), h)
+}
+
 // addHold inserts h at index i of the holds.
 func (c *Conn) addHold(i int, h hold) {
 	c.holds = slices.Insert(c.holds, i, h)
@@ -12,23 +37,32 @@ func (c *Conn) addHold(i int, h hold) {
 		c.heldBack = true
 		c.Pause()
 	}
-	if l := c.loop; !c.holding {
+	c.loop.trackHolds(c)
+}
+
+func (c *Conn) hasHolds() bool { return !c.gone && len(c.holds) > 0 }
+
+func (l *Loop) trackHolds(c *Conn) {
+	if !c.holding {
 		c.holding = true
 		l.holding = append(l.holding, c)
 		l.hasHolds.Store(true)
 	}
 }
 
-// releaseHolds marks connections dirty whose first held reply may be sent. It runs before any write, and repeats if a
+// releaseHolds marks connections dirty whose first held reply may be sent, and applies the HoldPolicy. It runs before any write, and repeats if a
 // Release raced with setting hasHolds.
 func (l *Loop) releaseHolds() {
 	written := l.reviewLog()
 	for len(l.holding) > 0 {
-		released := l.srv.released.Load()
+		released, policy := l.srv.released.Load(), HoldPolicy(l.srv.holdPolicy.Load())
 		kept := l.holding[:0]
 		for _, c := range l.holding {
 			l.releaseUntil(c, released, written)
-			if c.gone || len(c.holds) == 0 {
+			if policy != AwaitRelease && !c.busy() {
+				c.failHolds(policy, released)
+			}
+			if !c.hasHolds() {
 				c.holding = false
 				continue
 			}
@@ -48,11 +82,15 @@ func (l *Loop) releaseUntil(c *Conn, released, written int64) {
 	for n < len(c.holds) && c.holds[n].off <= released && c.holds[n].written <= written {
 		n++
 	}
-	if c.gone || n == 0 {
-		return
+	if !c.gone && n > 0 {
+		c.keepHolds(slices.Delete(c.holds, 0, n))
 	}
-	l.markDirty(c)
-	c.holds = slices.Delete(c.holds, 0, n)
+}
+
+// keepHolds ends all holds but the given ones.
+func (c *Conn) keepHolds(holds []hold) {
+	c.holds = holds
+	c.loop.markDirty(c)
 	if c.heldBack && len(c.holds) < maxHolds/2 {
 		c.endHoldBack()
 	}

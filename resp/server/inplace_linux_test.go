@@ -26,7 +26,7 @@ func TestSendReplies(t *testing.T) {
 		switch string(argv[0]) {
 		case "WRITE":
 			c.Out.Simple("written")
-			c.HoldUntil(off.Add(1))
+			c.HoldUntil(off.Add(1), false)
 		case "WAIT":
 			c.Pause()
 			waiting <- c

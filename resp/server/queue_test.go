@@ -50,7 +50,7 @@ func lender(open *atomic.Int64) *toy {
 				c.PushFrom(c.Loop(), b[:min(len(b), 100)])
 			}
 		case "HOLD":
-			c.HoldUntil(1)
+			c.HoldUntil(1, false)
 		case "DROP":
 			c.Close(nil)
 		default:
@@ -127,11 +127,11 @@ func TestDoubtReturnsLoans(t *testing.T) {
 	conn.loop.Post(func() { // posting from the loop puts both functions into one round
 		conn.Do(func() {
 			h.onCmd(conn, [][]byte{[]byte("LEND"), []byte("20000")})
-			conn.HoldUntil(1)
+			conn.HoldUntil(1, false)
 		})
-		conn.loop.Post(func() { conn.loop.doubt("INDOUBT unknown") })
+		conn.loop.Post(func() { conn.loop.doubt() })
 	})
-	c.expect("-INDOUBT unknown\r\n")
+	c.expect(inDoubt)
 	ticks := h.ticks.Load()
 	eventually(t, "a later round", func() bool { return h.ticks.Load() > ticks })
 	eventually(t, "loans returned", func() bool { return open.Load() == 0 })

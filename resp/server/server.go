@@ -95,8 +95,10 @@ type Server struct {
 
 	settings atomic.Pointer[Settings]
 	released atomic.Int64 // see Release
-	senders  atomic.Int32 // running calls of SendReplies
-	nextID   atomic.Uint64
+
+	holdPolicy atomic.Uint32 // a HoldPolicy
+	senders    atomic.Int32  // running calls of SendReplies
+	nextID     atomic.Uint64
 
 	endpointIDs atomic.Uint64 // see Conn.setEndpoint
 

@@ -672,7 +672,7 @@ func TestHeldReplies(t *testing.T) {
 		h.onCmd = func(c *Conn, argv [][]byte) bool {
 			if string(argv[0]) == "WRITE" {
 				c.Out.Simple("written")
-				c.HoldUntil(off.Add(1))
+				c.HoldUntil(off.Add(1), false)
 				return true
 			}
 			return false
@@ -717,7 +717,7 @@ func TestDoubt(t *testing.T) {
 			switch string(argv[0]) {
 			case "WRITE":
 				c.Out.Simple("written")
-				c.HoldUntil(off.Add(1))
+				c.HoldUntil(off.Add(1), false)
 			case "LONG":
 				c.Out.Array(2)
 				c.Out.BulkString(strings.Repeat("x", 3*chunkBytes))
@@ -734,14 +734,14 @@ func TestDoubt(t *testing.T) {
 		c.send("ECHO 0\r\nWRITE\r\nLONG\r\nWRITE\r\n")
 		c.expect("$1\r\n0\r\n")
 		eventually(t, "held", func() bool { return off.Load() == 2 })
-		require.EqualValues(t, 3, s.Doubt("INDOUBT who knows", nil))
-		c.expect(strings.Repeat("-INDOUBT who knows\r\n", 3))
+		require.EqualValues(t, 2, s.Doubt(nil))
+		c.expect(inDoubt + "*2\r\n$" + strconv.Itoa(3*chunkBytes) + "\r\n" + strings.Repeat("x", 3*chunkBytes) + "\r\n$-1\r\n" + inDoubt)
 		s.Release(2)
 		c.send("WRITE\r\nECHO 1\r\n")
 		c.expectQuiet()
 		s.Release(3)
 		c.expect("+written\r\n$1\r\n1\r\n")
-		require.Zero(t, s.Doubt("INDOUBT who knows", nil))
+		require.Zero(t, s.Doubt(nil))
 	})
 }
 
@@ -766,7 +766,7 @@ func TestGroupCommit(t *testing.T) {
 	h.onCmd = func(c *Conn, argv [][]byte) bool {
 		off++
 		c.Out.OK()
-		c.HoldUntil(off)
+		c.HoldUntil(off, false)
 		return true
 	}
 	h.onWrite = func(l *Loop) { l.Server().Release(off) }
@@ -1266,7 +1266,7 @@ func TestTooManyHoldsStopTheClient(t *testing.T) {
 	var off atomic.Int64
 	h.onCmd = func(c *Conn, argv [][]byte) bool {
 		c.Out.Int(1)
-		c.HoldUntil(off.Add(1))
+		c.HoldUntil(off.Add(1), false)
 		return true
 	}
 	s := serve(t, h, nil)

@@ -164,6 +164,7 @@ type Stats struct {
 	IdleClosed     stat.Counter // closed by timeout
 	DepartedClosed stat.Counter // closed with waiting requests, because they had left a nearly full server
 	BadProtocol    stat.Counter // closed after a protocol error
+	InDoubt        stat.Counter // held replies to writes that have failed; see HoldPolicy
 	AcceptFails    stat.Counter // failed accepts
 	PushDropped    stat.Counter // pushes to connections that were closing
 	Moved          stat.Counter // moves of a connection to another loop

@@ -26,8 +26,8 @@ func (c *Conn) Suspend() {
 	c.SetOwed(true)
 }
 
-// Unsuspend undoes Suspend. If Server.Doubt has failed the connection's held replies meanwhile, it returns the error that must replace
-// this reply too. REQUIRES: called inside a function given to Do.
+// Unsuspend undoes Suspend. If the hold of the suspended request has failed meanwhile, it returns the error that must replace its
+// reply. REQUIRES: called inside a function given to Do.
 func (c *Conn) Unsuspend() resp.Error {
 	c.suspended = false
 	c.posted.Add(-1)

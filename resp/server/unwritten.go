@@ -66,6 +66,15 @@ func (s *Server) LogChanged() {
 	}
 }
 
+// moveBack makes the round's replies of c start at from or earlier, because the output behind it is being rewritten.
+func (u *unwritten) moveBack(c *Conn, from int64) {
+	for i := range u.replies {
+		if r := &u.replies[i]; r.conn == c {
+			r.start = min(r.start, from)
+		}
+	}
+}
+
 // endRound forgets the replies of the round.
 func (u *unwritten) endRound() {
 	clear(u.replies)
@@ -100,5 +109,7 @@ func (c *Conn) failUnwritten(failure resp.Error) {
 		c.Close(nil)
 		return
 	}
-	c.recant(failure)
+	c.holds = []hold{{start: c.holds[0].start, end: c.position()}}
+	c.replaceHeld(func(hold) resp.Error { return failure })
+	c.doubt = failure
 }

@@ -37,6 +37,7 @@ type Table struct {
 	up        bool   // cluster state ok
 	single    bool   // see SingleShard
 	serving   bool
+	expired   bool // topology.View.LeaseExpired
 	readsDown bool
 	opened    slot.Set
 	mine      slot.Set // the slots whose owner is me; unlike owner, it is small enough to stay in the cache
@@ -57,7 +58,8 @@ type ask struct {
 // New builds the table of v. Commands on withheld slots get TRYAGAIN, because a pending command needs those slots to stay empty.
 func New(v *topology.View, opt Options, withheld ...*slot.Set) *Table {
 	r := &Table{opt: opt, view: v, owner: v.Owner, me: uint16(v.Me), primary: topology.NoOwner,
-		up: v.State == topology.StateOK, serving: v.Serving, readsDown: v.ReadsWhenDown, opened: v.Opened, giving: v.Giving}
+		up: v.State == topology.StateOK, serving: v.Serving, expired: v.LeaseExpired, readsDown: v.ReadsWhenDown,
+		opened: v.Opened, giving: v.Giving}
 	if r.owner == nil {
 		r.owner = noOwners()
 	}
@@ -143,7 +145,7 @@ func noOwners() *topology.SlotTable {
 // Matches reports whether a table of v would route alike, and all nodes have kept their roles.
 func (r *Table) Matches(v *topology.View) bool {
 	o := r.view
-	if o.Me != v.Me || o.State != v.State || o.Serving != v.Serving || o.ReadsWhenDown != v.ReadsWhenDown ||
+	if o.Me != v.Me || o.State != v.State || o.Serving != v.Serving || o.LeaseExpired != v.LeaseExpired || o.ReadsWhenDown != v.ReadsWhenDown ||
 		o.Role != v.Role || o.Primary != v.Primary || o.Opened != v.Opened || o.Giving != v.Giving || !slices.Equal(o.OpenSlots, v.OpenSlots) ||
 		!slices.Equal(o.PrimaryOpen, v.PrimaryOpen) || len(o.Nodes) != len(v.Nodes) {
 		return false
@@ -258,6 +260,10 @@ func (r *Table) leased(q *command.RouteQuery, lease core.Mono, v command.Verdict
 		return v
 	}
 	if r.opt.Strict {
+		lacksOnlyTheLease := (r.serving || r.expired) && r.opt.Leads()
+		if r.readsDown && !q.Write && lacksOnlyTheLease {
+			return v
+		}
 		return command.Verdict{Kind: command.Refuse, Err: resp.ErrLeaseExpired}
 	}
 	if err := r.whenDown(q.Write); err != "" {

@@ -101,7 +101,6 @@ type Mode struct {
 	requestPath // immutable after Attach
 
 	failovers stat.Counter // promotions of this node within its shard
-	inDoubt   atomic.Int64 // held replies that were replaced with an error
 
 	lag            health.LagMeter // owned by Tick
 	replicasBehind atomic.Bool     // see health.Report

@@ -48,7 +48,7 @@ func (c *Mode) agentOptions() agent.Options {
 
 // takeView runs for every view, before any request is routed by it.
 func (c *Mode) takeView(v *topology.View) {
-	e := c.Shard.Step(shard.View{Serving: v.Serving, Leading: v.Leading, Marker: v.Marker})
+	e := c.Shard.Step(shard.ViewOf(v))
 	if e.State.Unmarked {
 		c.Repl.Stream.SetMarker("")
 	}
@@ -218,8 +218,7 @@ func (c *Mode) awaitHeldReplies() {
 }
 
 func (c *Mode) failWaitingReplies(reason string) {
-	if replies := c.srv.Doubt(resp.ErrInDoubt, c.Quit); replies > 0 {
-		c.inDoubt.Add(replies)
+	if replies := c.srv.Doubt(c.Quit); replies > 0 {
 		c.Log.Warn("{replies} replies were in doubt when {reason}. The clients received an error; their writes may or may not have been committed.",
 			zap.Int64("replies", replies), zap.String("reason", reason))
 	}

@@ -30,5 +30,6 @@ func (c *Mode) infoStrict(s *stat.Section) {
 		bytes, _ := c.Commits.Lag()
 		return bytes
 	})
-	s.Int("strict_replies_in_doubt", "replies withheld because this node was demoted or had too few in-sync copies", stat.Count, c.inDoubt.Load)
+	s.Int("strict_replies_in_doubt", "writes in doubt because this node lost its lease, was demoted or had too few in-sync copies", stat.Count,
+		func() int64 { return c.srv.Stats.InDoubt.Load() })
 }
