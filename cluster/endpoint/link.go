@@ -15,12 +15,15 @@ import (
 	"github.com/sextantdb/sextant/resp/server"
 )
 
-// link is a connection to a node. Replies come in the order of the requests. Owned by the loop.
+// link is a connection to a node. Replies come in the order of the requests, except that those of other batches may overtake a reply
+// that waits for a commit. Owned by the loop.
 type link struct {
 	peer   *peer
 	shared bool
 	// forReads lets a replica serve its requests. It is set before the link opens.
 	forReads bool
+	// defers lets the node defer the replies that wait for a commit. It is set before the link opens.
+	defers bool
 
 	socket  *server.Conn // nil until it is attached
 	login   []byte       // the requests that open the link
@@ -32,10 +35,11 @@ type link struct {
 	backlog []byte // requests that wait for the login
 	remote  int64  // the link's client id on the node
 
-	written int64          // position behind the last request, where 0 is the end of the login
-	sent    fifo[*request] // unanswered requests
-	batch   *conn          // whose batch the last request belongs to
-	context forwarding.LinkContext
+	written   int64          // position behind the last request, where 0 is the end of the login
+	sent      fifo[*request] // unanswered requests that are not in overtaken; the next reply belongs to the first
+	overtaken fifo[*request] // unanswered requests whose replies the node has deferred
+	batch     *conn          // whose batch the last request belongs to
+	context   forwarding.LinkContext
 
 	scripts       map[scriptID]uint64 // that were loaded over it, with script.serial
 	checksScripts bool                // forwarding.LinkHasScripts applies to context
@@ -153,6 +157,9 @@ func (k *link) open() {
 	introduction := origin.Append(nil)
 	if k.forReads {
 		introduction = (&forwarding.LinkContext{Flags: forwarding.LinkAsNode, Addr: forwarding.LinkForReads}).Append(introduction)
+	}
+	if k.defers {
+		introduction = (&forwarding.LinkContext{Flags: forwarding.LinkAsNode, Addr: forwarding.LinkDefers}).Append(introduction)
 	}
 	k.socket.Write(introduction)
 	k.login = append(k.login, introduction...)
@@ -293,6 +300,10 @@ func (k *link) replied(res result) {
 		k.loginReplied(reply)
 	case reply[0] == byte(resp.KindPush):
 		k.pushed(reply.Value().Elems)
+	case reply[0] == forwarding.LinkDeferred:
+		k.deferReplies(reply)
+	case reply[0] == forwarding.LinkResumed:
+		k.resumeReply()
 	case reply[0] == forwarding.LinkDeclined:
 		if reason := resp.Error(reply[1 : len(reply)-2]); reason == forwarding.LinkClosing {
 			k.fail(reason)
@@ -306,6 +317,36 @@ func (k *link) replied(res result) {
 		k.complete(discardedReply)
 	default:
 		k.complete(res)
+	}
+}
+
+// deferReplies handles a line of forwarding.LinkDeferred.
+func (k *link) deferReplies(line []byte) {
+	n, err := strconv.Atoi(string(line[1 : len(line)-2]))
+	if err != nil || n > k.sent.len() {
+		k.close()
+		return
+	}
+	for range n {
+		k.overtaken.push(k.sent.pop())
+	}
+}
+
+// resumeReply handles forwarding.LinkResumed.
+func (k *link) resumeReply() {
+	if k.overtaken.len() == 0 {
+		k.close()
+		return
+	}
+	k.sent.pushFront(k.overtaken.pop())
+}
+
+func (k *link) hasUnanswered() bool { return k.sent.len()+k.overtaken.len() > 0 }
+
+// loseOvertaken ends the requests whose replies will not come, although they have run.
+func (k *link) loseOvertaken() {
+	for k.overtaken.len() > 0 {
+		k.overtaken.pop().complete(k, result{reason: errLinkLost, lost: true})
 	}
 }
 
@@ -408,6 +449,7 @@ func (k *link) close() {
 	if k.ready {
 		accepted = k.socket.Sent() - int64(len(k.login))
 	}
+	k.loseOvertaken()
 	for k.sent.len() > 0 {
 		r := k.sent.pop()
 		r.complete(k, result{reason: errLinkLost, lost: k.ready && (r.end <= accepted || k.socket.TLS())})
@@ -419,6 +461,7 @@ func (k *link) fail(reason resp.Error) {
 	if !k.shut() {
 		return
 	}
+	k.loseOvertaken()
 	for k.sent.len() > 0 {
 		k.sent.pop().complete(k, result{reason: reason})
 	}

@@ -45,6 +45,11 @@ func (in lane) forReads(anyCopy bool) lane {
 	return in
 }
 
+// defers reports whether replies may overtake each other in the lane. That needs requests which the owner answers at once.
+func (in lane) defers() bool {
+	return in == laneFast || in == laneBulk || in == laneReadFast || in == laneReadBulk
+}
+
 // peer is a node as one loop sees it. Owned by the loop.
 type peer struct {
 	loop *loop
@@ -185,6 +190,7 @@ func (p *peer) shared(in lane) *link {
 	if p.byLane[in] == nil {
 		p.byLane[in] = p.newLink(true)
 		p.byLane[in].forReads = in >= laneReadFast
+		p.byLane[in].defers = in.defers()
 	}
 	return p.byLane[in]
 }

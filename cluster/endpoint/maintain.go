@@ -97,7 +97,7 @@ func (p *peer) state() liveness.Peer {
 
 // unused returns liveness.Link.Unused. A dedicated link outside the pool belongs to a client or a handler.
 func (k *link) unused() time.Duration {
-	if k.sent.len() > 0 || !k.shared && !k.pooled {
+	if k.hasUnanswered() || !k.shared && !k.pooled {
 		return 0
 	}
 	return time.Duration(k.peer.loop.events.Mono - k.idleFrom)

@@ -22,13 +22,17 @@ func TestMaintainClosesOnlyUnusedLinks(t *testing.T) {
 	}
 	lane, busy, pooled, dedicated := add(true), add(true), add(false), add(false)
 	busy.sent.push(new(request))
+	overtaken := add(true)
+	overtaken.overtaken.push(new(request))
 	pooled.release()
-	closed := func() []bool { return []bool{lane.closed, busy.closed, pooled.closed, dedicated.closed} }
+	closed := func() []bool {
+		return []bool{lane.closed, busy.closed, pooled.closed, dedicated.closed, overtaken.closed}
+	}
 
 	l.events.Mono = int64(liveness.IdleLimit)
 	l.maintain()
 	require.NotContains(t, closed(), true)
 	l.events.Mono++
 	l.maintain()
-	require.Equal(t, []bool{true, false, true, false}, closed())
+	require.Equal(t, []bool{true, false, true, false, false}, closed())
 }

@@ -68,7 +68,7 @@ func (p *peer) replaceStandIns() {
 
 // replaceable reports whether a replaced link may close now. A client that tracks keys over it then drops its cache once.
 func (k *link) replaceable() bool {
-	if !k.standIn.replaced || k.sent.len() > 0 {
+	if !k.standIn.replaced || k.hasUnanswered() {
 		return false
 	}
 	onlyTracks := k.pinnedBy != nil && k.pinnedBy.task == nil && !k.watched

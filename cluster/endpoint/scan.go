@@ -51,7 +51,7 @@ func (s *replyScanner) scan(in []byte) (used int, complete bool, err error) {
 
 func (s *replyScanner) header(line []byte) error {
 	switch line[0] {
-	case '+', '-', ':', '_', ',', '#', '(', forwarding.LinkDeclined, forwarding.LinkOverflow:
+	case '+', '-', ':', '_', ',', '#', '(', forwarding.LinkDeclined, forwarding.LinkOverflow, forwarding.LinkDeferred, forwarding.LinkResumed:
 		return nil
 	}
 	if string(line[1:]) == "-1" {

@@ -3,8 +3,11 @@
 package oneserver
 
 import (
+	"io"
+	"runtime"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -50,6 +53,48 @@ func requireReplies(t *testing.T, conn *client.Client, want ...string) {
 		require.NoError(t, err)
 		require.Equal(t, text, proc.Text(reply))
 	}
+}
+
+func TestWaitingRequestsDelayOnlyTheirOwnClients(t *testing.T) {
+	t.Parallel()
+	c := startStrictCluster(t, 60000)
+	primary, entry := c.Nodes[0], c.at(1)
+	replica := c.ReplicaOf(primary)
+	replica.Freeze()
+	// The entry node has a link for each event loop, so each loop gets several clients of every kind.
+	clients := 4 * runtime.GOMAXPROCS(0)
+	var writers, readers []*client.Client
+	for i := range clients {
+		key := "{b}" + strconv.Itoa(i)
+		writers = append(writers, sendTo(t, entry, primary, "INCR "+key, "GET {b}old", "DECRBY "+key+" 3"))
+	}
+	for range clients {
+		readers = append(readers, sendTo(t, entry, primary, "GET {b}0"))
+	}
+	for range clients {
+		require.Equal(t, "value", entry.Do("GET", "{b}old"))
+		require.Equal(t, "1", entry.Do("EXISTS", "{b}old", "{b}absent", "a"), "a read across shards")
+	}
+
+	replica.Signal(syscall.SIGCONT)
+	for i := range clients {
+		requireReplies(t, writers[i], "1", "value", "-2")
+		requireReplies(t, readers[i], "-2")
+	}
+}
+
+func TestOvertakenWriteIsInDoubtWhenItsLinkIsLost(t *testing.T) {
+	t.Parallel()
+	c := startStrictCluster(t, 60000)
+	primary, entry := c.Nodes[0], c.at(1)
+	c.ReplicaOf(primary).Freeze()
+	writer := sendTo(t, entry, primary, "INCR {b}counter")
+	for range 4 * runtime.GOMAXPROCS(0) {
+		require.Equal(t, "value", entry.Do("GET", "{b}old"))
+	}
+	c.Kill(primary)
+	_, err := writer.Receive()
+	require.ErrorIs(t, err, io.EOF)
 }
 
 func TestCutOffStrictPrimaryAnswersItsClients(t *testing.T) {
@@ -98,4 +143,18 @@ func TestCutOffStrictPrimaryEndsItsSearches(t *testing.T) {
 	}
 	sendTo(t, primary, primary, "HSET item color red")
 	require.Contains(t, primary.Do("FT.SEARCH", "index", "@color:{red}", "TIMEOUT", 0), "-CLUSTERDOWN")
+}
+
+func TestForwardedWriteIsInDoubtWhenItsOwnerLosesTheLease(t *testing.T) {
+	t.Parallel()
+	c := startStrictCluster(t, 4000)
+	primary, entry := c.Nodes[0], c.ReplicaOf(c.Nodes[1])
+	c.ReplicaOf(primary).Freeze()
+	writer := sendTo(t, c.endpoints[entry], primary, "INCR {b}counter", "GET {b}counter", "DECR {b}counter")
+	for _, n := range c.Nodes {
+		if n != primary && n != entry {
+			n.Freeze()
+		}
+	}
+	requireReplies(t, writer, inDoubt, readInDoubt, inDoubt)
 }

@@ -2,6 +2,7 @@ package dispatch_test
 
 import (
 	"bytes"
+	"cmp"
 	"math"
 	"os"
 	"strconv"
@@ -24,6 +25,9 @@ const inDoubt, readInDoubt = "-" + string(resp.ErrInDoubt), "-" + string(resp.Er
 type manualCommit struct {
 	r        *rig
 	released atomic.Int64
+	// unwritten is the total at which the log has stalled, or 0.
+	unwritten atomic.Int64
+	logFailed atomic.Bool
 }
 
 func newManualCommit(r *rig) *manualCommit {
@@ -38,9 +42,22 @@ func (m *manualCommit) Need() int64 {
 	return m.r.tape.offset
 }
 
-func (*manualCommit) Least() int64                 { return math.MinInt64 }
-func (m *manualCommit) Released() int64            { return m.released.Load() }
-func (*manualCommit) RoundEnded(*server.Loop) bool { return false }
+func (*manualCommit) Least() int64      { return math.MinInt64 }
+func (m *manualCommit) Released() int64 { return m.released.Load() }
+
+func (m *manualCommit) RoundEnded(l *server.Loop) bool {
+	if m.unwritten.Load() != 0 {
+		l.HoldWriteReplies(m, m.Need())
+	}
+	return false
+}
+
+func (m *manualCommit) Written() (total int64, failure resp.Error) {
+	if m.logFailed.Load() {
+		failure = resp.ErrUnwritten
+	}
+	return cmp.Or(m.unwritten.Load(), m.Need()), failure
+}
 
 func (m *manualCommit) release() {
 	end := m.Need()

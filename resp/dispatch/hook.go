@@ -83,6 +83,13 @@ func (p hookPath) Serve(argv [][]byte) bool { return p.c.worker().serve(p.c, arg
 func (p hookPath) Took() int64              { return p.c.worker().took }
 func (p hookPath) Discard()                 { p.c.worker().discard(p.c) }
 func (p hookPath) Unwatch()                 { p.c.worker().unwatch(p.c) }
+func (p hookPath) ForgetNeed()              { p.c.worker().need = need{} }
+func (p hookPath) UpdateCost()              { p.c.updateCost() }
+
+func (p hookPath) Need() (offset int64, read bool) {
+	n := p.c.worker().need
+	return n.total, n.read
+}
 
 func (p hookPath) CancelWait() {
 	p.c.cancelWait()

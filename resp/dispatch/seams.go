@@ -127,13 +127,12 @@ func (w *worker) noteNeed(read bool) {
 
 // holdReply keeps the reply that c was just given until it may leave. On the client's loop.
 func (w *worker) holdReply(c *client) {
-	if w.need.total == 0 {
-		return
+	if w.need.total != 0 {
+		if c.job != nil {
+			c.job.need = w.need
+		}
+		c.conn.HoldUntil(w.need.total, w.need.read)
 	}
-	if c.job != nil {
-		c.job.need = w.need
-	}
-	c.conn.HoldUntil(w.need.total, w.need.read)
 	w.need = need{}
 }
 

@@ -31,6 +31,12 @@ type Path interface {
 	Serve(argv [][]byte) (postponed bool)
 	// Took returns the duration of the last command in nanoseconds.
 	Took() int64
+	// Need returns the offset that the reply of the running request must wait for, or 0, and whether the request has had no effect.
+	Need() (offset int64, read bool)
+	// ForgetNeed says that the caller delays that reply instead of the dispatcher.
+	ForgetNeed()
+	// UpdateCost reports that Hook.Bytes has changed.
+	UpdateCost()
 	// CancelWait drops the postponed request.
 	CancelWait()
 	// Discard ends the open transaction and the watches.
@@ -60,7 +66,7 @@ type Hook struct {
 	declined bool        // one has been, so the rest of its batch must not run
 	held     bool        // the last postponed request waited for a held slot
 	anyCopy  bool        // see AnyCopy
-	bytes    int64       // see SetBytes
+	bytes    int64       // see Bytes
 }
 
 // NewEntry turns a connection into an endpoint client. The caller must pass the Hook to Open before the first request.
@@ -131,8 +137,9 @@ func (h *Hook) Origin() string { return h.link.origin }
 // Done is closed with the connection of a link. Any goroutine.
 func (h *Hook) Done() <-chan struct{} { return h.link.closed }
 
-// DeclineRest ends a link. REQUIRES: none of its unanswered requests has had an effect.
+// DeclineRest ends a link. REQUIRES: none of the requests without a reply has had an effect. A deferred reply counts as a reply.
 func (h *Hook) DeclineRest() {
+	h.link.deferral.restore()
 	writeDeclined(&h.conn.Out, LinkClosing)
 	h.conn.Linger()
 }
@@ -158,7 +165,7 @@ func (h *Hook) Closed() {
 	}
 }
 
-// Bytes returns the argument of SetBytes.
+// Bytes returns the argument of SetBytes, or the memory of a link's deferred replies.
 func (h *Hook) Bytes() int64 {
 	if h == nil {
 		return 0

@@ -31,12 +31,14 @@ type inboundLink struct {
 	addr       []byte       // of the endpoint client
 	name       []byte       // of the endpoint client
 	reader     bool         // see LinkFromReader
-	batchStart int64        // outputEnd when the current batch began
+	batch      uint64       // counts the batches
+	batchStart int64        // replyBytes when the current batch began
 	batchNs    int64        // spent on the slow commands of the current batch
 	queued     int          // commands of the transaction that are still to come
 	err        resp.Error   // fails the next request that gets a reply
 
-	scripts linkScripts
+	scripts  linkScripts
+	deferral *deferral // nil before LinkDefers
 
 	confined  bool        // the current batch has a version request
 	versioned *slot.Set   // the slots of that request
@@ -83,8 +85,14 @@ const (
 	maxBatchNs    = 8e6
 )
 
-// outputEnd returns the number of bytes that have been written to a connection.
-func outputEnd(sc *server.Conn) int64 { return sc.Sent() + int64(sc.Pending()) }
+// replyBytes returns the size of all replies of a link so far.
+func (h *Hook) replyBytes() int64 {
+	n := h.conn.Sent() + int64(h.conn.Pending())
+	if d := h.link.deferral; d != nil {
+		n += int64(d.data.Len())
+	}
+	return n
+}
 
 var overflowReply = []byte(string(LinkOverflow) + "ERR The reply exceeds client-output-buffer-limit or maxmemory-clients on the node that owns the key\r\n")
 
@@ -120,10 +128,10 @@ func awaitOutput(sc *server.Conn) {
 }
 
 func (h *Hook) serveLink(p Path, argv [][]byte) {
-	k, s, out := h.link, h.sess, &h.conn.Out
-	switch {
+	switch k := h.link; {
 	case !k.authorized():
-		writeDeclined(out, LinkClosing)
+		k.deferral.restore()
+		writeDeclined(&h.conn.Out, LinkClosing)
 		h.conn.CloseAfterReply()
 	case h.conn.Pending() >= maxLinkOutput:
 		awaitOutput(h.conn)
@@ -134,7 +142,18 @@ func (h *Hook) serveLink(p Path, argv [][]byte) {
 	case k.queued > 0:
 		k.queued--
 		h.queueFromLink(p, argv)
-	case h.declined || outputEnd(h.conn)-k.batchStart >= maxBatchOutput || k.batchNs >= maxBatchNs:
+	case k.deferral != nil:
+		k.deferral.serve(argv)
+	default:
+		h.answer(p, argv)
+	}
+}
+
+// answer handles a request of a link that gets a reply.
+func (h *Hook) answer(p Path, argv [][]byte) {
+	k, s, out := h.link, h.sess, &h.conn.Out
+	switch {
+	case h.declined || h.replyBytes()-k.batchStart >= maxBatchOutput || k.batchNs >= maxBatchNs:
 		h.declined = true
 		s.EndMulti()
 		writeDeclined(out, LinkSkipped)
@@ -186,9 +205,12 @@ func (h *Hook) setLinkContext(p Path, word []byte) {
 		k.origin = string(name)
 	case markForReads:
 		h.anyCopy = true
+	case markDefers:
+		k.deferral = cmp.Or(k.deferral, &deferral{hook: h, path: p})
 	}
 	if x.Flags&LinkChained == 0 {
-		h.declined, k.batchStart, k.batchNs, k.confined = false, outputEnd(h.conn), 0, false
+		k.batch++
+		h.declined, k.batchStart, k.batchNs, k.confined = false, h.replyBytes(), 0, false
 	}
 	k.addr, k.name, k.queued, k.err = append(k.addr[:0], addr...), append(k.name[:0], name...), 0, ""
 	account, forClient := NodeAccount, x.Flags&LinkAsNode == 0

@@ -18,6 +18,10 @@ const (
 	LinkDeclined byte = '^'
 	// LinkOverflow starts a one-line reply which replaces one that has exceeded the output limit. The request has run.
 	LinkOverflow byte = '&'
+	// LinkDeferred starts a line with a number. The replies to that many requests come later, and the next reply overtakes them.
+	LinkDeferred byte = '<'
+	// LinkResumed is a line which says that the next reply is that of the oldest request of LinkDeferred.
+	LinkResumed byte = '@'
 	// LinkParked is the first element of the push which says that the request is blocked. The others, if any, are a request
 	// that resumes it.
 	LinkParked = "parked"
@@ -33,6 +37,8 @@ const (
 	// LinkFromReader is the Addr of a context which says that the next context is that of a client of the reader port. A link with
 	// LinkForReads does not need it.
 	LinkFromReader = "reader"
+	// LinkDefers is the Addr of a context which says that the entry node understands LinkDeferred and LinkResumed on this link.
+	LinkDefers = "defers"
 	// LinkReport is the Addr of a context whose request is answered with the state of the receiver's copy. That request is a PING.
 	LinkReport = "report"
 	// LinkHasScripts is the Addr of a context which says that the entry node can send the scripts of the next client context, so the
@@ -62,6 +68,7 @@ const (
 	markFromReader
 	markReport
 	markHasScripts
+	markDefers
 )
 
 func markOf(addr []byte) mark {
@@ -78,6 +85,8 @@ func markOf(addr []byte) mark {
 		return markReport
 	case LinkHasScripts:
 		return markHasScripts
+	case LinkDefers:
+		return markDefers
 	}
 	return markNone
 }

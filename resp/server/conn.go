@@ -89,15 +89,17 @@ type Conn struct {
 	cur         []byte // the input of the running turn
 	curUsed     int    // where the running command ends in cur
 	queue       []chunk
-	queueBytes  int    // len of all of queue, without what was sent of queue[0]
-	queueCap    int    // cap of all of queue
-	queueOff    int    // sent bytes of queue[0]
-	outSent     int    // sent bytes of Out
-	muchOut     bool   // the last loan of a buffer was for much output
-	sentTotal   int64  // stream position of the next byte to send
-	mark        int64  // stream position where the running command's reply begins
-	holds       []hold // in the order of the output, without overlap
-	softSinceMs int64  // since when above the soft limit; 0: below
+	queueBytes  int      // len of all of queue, without what was sent of queue[0]
+	queueCap    int      // cap of all of queue
+	queueOff    int      // sent bytes of queue[0]
+	outSent     int      // sent bytes of Out
+	muchOut     bool     // the last loan of a buffer was for much output
+	sentTotal   int64    // stream position of the next byte to send
+	mark        int64    // stream position where the running command's reply begins
+	holds       []hold   // in the order of the output, without overlap
+	deferral    Deferral // see Defer; nil unless it may have replies
+	deferredLog int64    // the last total that deferral has been told to wait for
+	softSinceMs int64    // since when above the soft limit; 0: below
 	deferred
 	timesharing
 	budgeted

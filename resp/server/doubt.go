@@ -64,7 +64,7 @@ func (s *Server) Doubt(stop <-chan struct{}) (writes int64) {
 func (l *Loop) doubt() (writes int64) {
 	released := l.srv.released.Load()
 	for _, c := range l.holding {
-		if c.busy() && c.awaitsRelease(released) { // its output cannot change while a command runs further up the stack
+		if c.busy() && (c.awaitsRelease(released) || c.deferral != nil) { // its output cannot change while a command runs further up the stack
 			c.Close(nil)
 		} else {
 			writes += c.failHolds(FailHeld, released)
@@ -95,6 +95,10 @@ func (c *Conn) failHolds(p HoldPolicy, released int64) (writes int64) {
 		writes = c.closeInDoubt(errorOf)
 	default:
 		writes = c.replaceHeld(errorOf)
+	}
+	if c.deferral != nil {
+		writes += c.deferral.Fail(p, released)
+		c.deferral = nil
 	}
 	c.loop.srv.Stats.InDoubt.Add(writes)
 	return writes

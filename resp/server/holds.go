@@ -18,7 +18,7 @@ type hold struct {
 // offset of at least off. Replies of earlier commands are not kept back. read says that the command has had no effect; see HoldPolicy.
 // REQUIRES: called after the reply is written, inside Command or a function given to Do. A command that replies later must call it again.
 func (c *Conn) HoldUntil(off int64, read bool) {
-	if off <= c.srv.released.Load() {
+	if c.Released(off) {
 		return
 	}
 	h := hold{off: off, start: c.mark, end: c.position(), read: read}
@@ -40,7 +40,36 @@ func (c *Conn) addHold(i int, h hold) {
 	c.loop.trackHolds(c)
 }
 
-func (c *Conn) hasHolds() bool { return !c.gone && len(c.holds) > 0 }
+// Released reports whether a reply that depends on off may be sent.
+func (c *Conn) Released(off int64) bool { return off <= c.srv.released.Load() }
+
+// Deferral keeps held replies outside a connection's output, so that later replies can overtake them. Its methods are called between the
+// connection's commands, possibly in place of the loop (see SendReplies). They must not block.
+type Deferral interface {
+	// AwaitLog makes the replies to writes that were deferred since its last call wait until the WriteLog has written total bytes. It
+	// reports whether there are any. It is also called while a command runs.
+	AwaitLog(total int64) (found bool)
+	// Release writes the replies that the released offset and the written total allow, and reports whether others remain.
+	Release(released, written int64) (remaining bool)
+	// Fail writes all replies as the policy says, and returns the number of replies to writes that it has failed.
+	Fail(policy HoldPolicy, released int64) (writes int64)
+}
+
+// Defer says that d has taken the reply of the running command. d is called until it has no reply left.
+// REQUIRES: called inside Command.
+func (c *Conn) Defer(d Deferral) {
+	c.loop.unwritten.forget(c)
+	c.deferral = d
+	c.loop.trackHolds(c)
+}
+
+// BeginReply excludes the output so far from the reply of the running command, for HoldUntil and BoundSharedReplies.
+func (c *Conn) BeginReply() { c.mark = c.position() }
+
+// EndReply applies the output limit to the reply of the running command now. The command's further output has no limit.
+func (c *Conn) EndReply() { c.endReply() }
+
+func (c *Conn) hasHolds() bool { return !c.gone && (len(c.holds) > 0 || c.deferral != nil) }
 
 func (l *Loop) trackHolds(c *Conn) {
 	if !c.holding {
@@ -78,6 +107,9 @@ func (l *Loop) releaseHolds() {
 }
 
 func (l *Loop) releaseUntil(c *Conn, released, written int64) {
+	if c.deferral != nil && !c.gone && !c.busy() && !c.deferral.Release(released, written) {
+		c.deferral = nil
+	}
 	n := 0
 	for n < len(c.holds) && c.holds[n].off <= released && c.holds[n].written <= written {
 		n++

@@ -60,7 +60,7 @@
 //
 // Replies leave in the order of their requests. A push made by another goroutine comes behind the replies of all commands
 // of that connection that had finished, and behind earlier pushes. HoldUntil keeps a reply and everything behind it
-// back until an offset is released.
+// back until an offset is released. A Deferral lets later replies overtake it.
 package server
 
 import (

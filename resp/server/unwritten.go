@@ -44,6 +44,7 @@ func (c *Conn) Wrote() {
 // any. REQUIRES: called inside Handler.BeforeWrite.
 func (l *Loop) HoldWriteReplies(log WriteLog, total int64) bool {
 	u := &l.unwritten
+	held := false
 	for _, r := range u.replies {
 		c := r.conn
 		if c.gone || c.detached {
@@ -51,10 +52,18 @@ func (l *Loop) HoldWriteReplies(log WriteLog, total int64) bool {
 		}
 		at, _ := slices.BinarySearchFunc(c.holds, r.start, func(h hold, start int64) int { return cmp.Compare(h.start, start) })
 		c.addHold(at, hold{written: total, start: r.start})
+		held = true
+	}
+	for _, c := range l.holding {
+		if c.deferral != nil && c.deferral.AwaitLog(total) {
+			c.deferredLog, held = total, true
+		}
+	}
+	if held {
 		u.log, u.until = log, total
 		u.awaited.Store(true)
 	}
-	return len(u.replies) > 0
+	return held
 }
 
 // LogChanged announces that the result of WriteLog.Written may have changed. Any goroutine.
@@ -63,6 +72,13 @@ func (s *Server) LogChanged() {
 		if l.unwritten.awaited.Load() {
 			l.poll.wake()
 		}
+	}
+}
+
+// forget undoes Wrote for the running command of c.
+func (u *unwritten) forget(c *Conn) {
+	if n := len(u.replies); n > 0 && u.replies[n-1] == (writeReply{c, c.mark}) {
+		u.replies = slices.Delete(u.replies, n-1, n)
 	}
 }
 
@@ -91,7 +107,9 @@ func (l *Loop) reviewLog() (written int64) {
 	if failure != "" {
 		for _, c := range l.holding {
 			l.releaseUntil(c, l.srv.released.Load(), written)
-			if slices.ContainsFunc(c.holds, func(h hold) bool { return h.written > written }) {
+			if c.deferral != nil && c.deferredLog > written {
+				c.Close(nil)
+			} else if slices.ContainsFunc(c.holds, func(h hold) bool { return h.written > written }) {
 				c.failUnwritten(failure)
 			}
 		}
