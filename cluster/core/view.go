@@ -121,7 +121,7 @@ func (m *Machine) viewNode(p *peer, own owned) topology.Node {
 		n.Client = *r.Client
 	}
 	n.InSync, n.FeatureLevel, n.Endpoint = m.holdsCurrentCopy(p), r.FeatureLevel(), r.Flags&bus.RowEndpoint != 0
-	n.Leaving, n.Outdated = p.leaving(), p.outdated
+	n.Leaving, n.Outdated, n.Strict = p.leaving(), p.outdated, r.Flags&bus.RowStrict != 0
 	n.DiskStalled = p.stat.Flags&bus.StatSlowDisk != 0 && (p == m.me || m.now-p.statAt < m.t())
 	if n.IP == "" {
 		n.IP = p.seenIP

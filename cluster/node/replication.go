@@ -42,7 +42,7 @@ func (n *node) replDeps() repl.Deps {
 	}
 	if d.ClusterMode {
 		m := shardMembership{func() *topology.View { return n.mode.View() }}
-		d.Self, d.Leads, d.ShardPeers = m.self, m.leads, m.peers
+		d.Self, d.Leads, d.ShardPeers, d.PeerModes = m.self, m.leads, m.peers, m.modes
 		d.Login = func(ctx context.Context, primary string) (string, string) { return n.mode.ReplicaLogin(ctx, primary) }
 		d.PrimaryOffset = func() (int64, time.Duration) { return n.mode.PrimaryOffset() }
 		d.SoleDatabase = host.SoleDatabase(n.cfg.Now(), n.store, m.view)
@@ -232,11 +232,33 @@ func (s shardMembership) leads(m repl.Member) string {
 
 // peers implements repl.Deps.ShardPeers.
 func (s shardMembership) peers() (ids []string) {
-	view := s.view()
-	for i := range view.Nodes {
-		if peer := &view.Nodes[i]; peer.Shard == view.Shard && !peer.Myself && !peer.Handshake && !peer.Witness {
-			ids = append(ids, peer.ID.String())
-		}
+	for peer := range s.dataPeers {
+		ids = append(ids, peer.ID.String())
 	}
 	return ids
+}
+
+// modes implements repl.Deps.PeerModes.
+func (s shardMembership) modes() (modes repl.PeerModes) {
+	for peer := range s.dataPeers {
+		switch {
+		case peer.Health == topology.Failed:
+		case peer.Role == topology.RolePrimary:
+			modes.StrictPrimary = modes.StrictPrimary || peer.Strict
+		case !peer.Strict:
+			modes.AsyncReplica = true
+		}
+	}
+	return modes
+}
+
+// dataPeers yields the other nodes of the shard, except witnesses.
+func (s shardMembership) dataPeers(yield func(*topology.Node) bool) {
+	view := s.view()
+	for i := range view.Nodes {
+		peer := &view.Nodes[i]
+		if peer.Shard == view.Shard && !peer.Myself && !peer.Handshake && !peer.Witness && !yield(peer) {
+			return
+		}
+	}
 }

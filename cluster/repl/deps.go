@@ -61,6 +61,8 @@ type Deps struct {
 	Self func() Member
 	// ShardPeers returns the IDs of the other nodes in this node's shard. It is optional and must not block.
 	ShardPeers func() []string
+	// PeerModes reports the consistency modes that the other nodes of the shard have announced. It is optional and must not block.
+	PeerModes func() PeerModes
 	// PrimaryOffset returns the offset that this node's primary reports on the cluster bus, or 0 if it is unreachable, and how long a
 	// replica that is behind waits for data before it reconnects. It is optional and must not block.
 	PrimaryOffset func() (offset int64, timeout time.Duration)

@@ -321,6 +321,7 @@ func (e *Engine) runCron() {
 
 func (e *Engine) cron(now int64) {
 	e.stepFailover(now)
+	e.samplePeerModes()
 	if l := e.asReplica.currentLink(); l != nil {
 		l.ackProgress()
 		l.reconnectIfStarved(now)

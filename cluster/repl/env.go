@@ -34,6 +34,7 @@ type env struct {
 	replica    roleView    // immutable
 	data       dataState   // only replicaSide and the Engine change it
 	pauseSyncs atomic.Bool // see PauseSyncs
+	peers      peerModes
 
 	quit    chan struct{} // closed by Close
 	running sync.WaitGroup

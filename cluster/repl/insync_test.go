@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"context"
 	"math"
 	"strings"
 	"sync/atomic"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/shard/commit"
 	"github.com/sextantdb/sextant/store/journal"
 )
 
@@ -43,9 +45,31 @@ func newStrictNode(t *testing.T, name string, opts ...nodeOption) *strictNode {
 }
 
 func (n *strictNode) call(name string, incarnation uint64) Member {
-	m := Member{strings.Repeat(name, 40), incarnation}
+	m := Member{nodeID(name), incarnation}
 	n.self.Store(&m)
 	return m
+}
+
+func nodeID(letter string) string { return strings.Repeat(letter, 40) }
+
+func withinAMinute(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+// awaitReply waits like the reply to a write in strict mode. Unlike Tracker.Wait, it requests no acknowledgement by itself.
+func (n *testNode) awaitReply(ctx context.Context) error {
+	done := make(chan error, 1)
+	goal := commit.Goal{Level: commit.Committed, Total: n.e.Stream.Need()}
+	n.e.commits.Watch(&commit.Waiter{Goal: goal, Done: func(r commit.Result) { done <- r.Err }})
+	n.e.Ship()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // told waits until clients may be told of all there is.

@@ -637,7 +637,7 @@ func (l *link) stream(conn io.Reader) error {
 				return err
 			}
 		}
-		if e.deps.Strict != nil { // clients of the primary wait for it
+		if e.acksEachRead() {
 			if err := l.sendAck(); err != nil {
 				return err
 			}

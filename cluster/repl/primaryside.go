@@ -19,6 +19,7 @@ type primarySide struct {
 	paused       atomic.Bool                // PauseFeed
 	frozen       atomic.Int32               // Freeze calls that have not been thawed
 	getackWanted atomic.Bool                // for Ship: a client waits for acknowledgements
+	askedUpTo    atomic.Int64               // the offset that claimGetack has covered in this term
 	sideGrace    atomic.Int64               // ns; see SetSideGrace
 	good         atomic.Int32               // goodLocked; written under mu
 	online       atomic.Pointer[[]*Replica] // those that Ship serves; nil: none. Written under mu
@@ -77,6 +78,7 @@ func (e *primarySide) promote(former upstream, changeRole func()) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.lonely = e.deps.Now()
+	e.askedUpTo.Store(0) // a full sync may have lowered the offset
 	changeRole()
 	e.expectReplicasLocked(former)
 	e.lead()

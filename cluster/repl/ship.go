@@ -58,6 +58,9 @@ func (e *primarySide) Ship() {
 	if list == nil {
 		return
 	}
+	if e.claimGetack() {
+		e.getackWanted.Store(true)
+	}
 	if e.getackWanted.Load() && !e.paused.Load() && e.frozen.Load() == 0 && e.getackWanted.Swap(false) {
 		e.Stream.AppendControl(getackBytes)
 	}

@@ -89,6 +89,8 @@ type Node struct {
 	FeatureLevel bus.FeatureLevel
 	// Endpoint is true if the node listens on a cluster endpoint port.
 	Endpoint bool
+	// Strict is true if the node has announced cluster-consistency strict.
+	Strict bool
 	// Leaving is true from the announcement of a graceful stop until the node runs again.
 	Leaving bool
 	// DiskStalled is true if the node has recently reported that it has waited for its disk for a node timeout.
