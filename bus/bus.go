@@ -23,7 +23,7 @@
 //	ping, 6 node rows                             852
 //	lease request                                 181
 //	vote request                                  198
-//	accept, record of 3 members                   282
+//	accept, record of 3 members                   283
 //	node row alone                                112
 //	table hashes (64 buckets)                     634
 //	publish, 16-byte channel, 64-byte payload     142
@@ -219,6 +219,8 @@ type Rec struct {
 	// Keepers are former primaries whose data files still count, because no successor has saved since their planned stop or handover,
 	// or since a successor with unmarked files replaced them.
 	Keepers []NodeID
+	// Absent is nil unless members of ISR have failed. Releases up to 0.11.0 ignore it.
+	Absent *AbsentMembers
 }
 
 // Newer reports whether r is ordered after o.

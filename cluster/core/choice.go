@@ -162,7 +162,9 @@ func (s *shardCopies) missing(c *rankedCopy) *rankedCopy {
 		needed = append(needed, primary.member.ID)
 	default:
 		for _, x := range s.rec.ISR {
-			needed = append(needed, x.ID)
+			if !s.rec.Replaces(c.position, x.ID) {
+				needed = append(needed, x.ID)
+			}
 		}
 	}
 	var lacked *rankedCopy

@@ -31,6 +31,13 @@ func (s *shardCopies) failCache(recent *rankedCopy) {
 	s.cache, s.needed, recent.recent = true, positionAt(5, 100), true
 }
 
+// loseMember silences the member of a strict shard, which the primary has listed as absent.
+func (s *shardCopies) loseMember() {
+	s.strict = true
+	s.copies[1].silence()
+	s.rec.Absent = &bus.AbsentMembers{IDs: []bus.NodeID{s.copies[1].member.ID}, Floor: positionAt(5, 100)}
+}
+
 // placeWithIDs runs placeUnmarked on copies that report their positions under these replication IDs.
 func (s *shardCopies) placeWithIDs(ids ...bus.ReplID) {
 	stats := make([]bus.Stat, len(ids))
@@ -81,6 +88,9 @@ func TestChoosingACopy(t *testing.T) {
 			s.newcomer, s.member.intact = &rankedCopy{}, true
 			return s.member
 		},
+		"an absent member is not awaited":                  func(s shard) *rankedCopy { s.loseMember(); return s.primary },
+		"an absent member is awaited below its floor":      func(s shard) *rankedCopy { s.loseMember(); s.rec.Absent.Floor.Offset++; return nil },
+		"an absent member is awaited after a later marker": func(s shard) *rankedCopy { s.loseMember(); s.rec.Absent.Floor.Marker.Boot--; return nil },
 		"a failed cache is given up at once": func(s shard) *rankedCopy {
 			s.failCache(s.member)
 			s.primary.mayReturn = true

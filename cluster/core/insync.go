@@ -20,6 +20,7 @@ import (
 //   - The primary first makes a new replica required, and adds it to the set once it has every committed write (R3).
 //   - A strict node durably takes a new incarnation before it discards its data for a full sync (R10; see
 //     Machine.discard).
+//   - A strict primary lists a failed member as absent. That member stays required; see absent.go.
 
 // maxInSync is how many members fit into the bits of Local.
 const maxInSync = 64
@@ -70,6 +71,8 @@ func (l *leader) maintainInSyncSet(rec *bus.Rec) {
 			}
 		} else if x, ok := l.memberToAdd(rec); ok {
 			l.changeSet(rec, l.recordWith(rec, x.ID, &x))
+		} else if absent, changed := l.absentMembers(rec); changed {
+			l.proposeAbsent(rec, absent)
 		} else if len(rec.Keepers) > 0 && l.saved() && !l.inHandover() {
 			l.changeSet(rec, l.recordWith(rec, bus.NodeID{}, nil))
 		}
@@ -197,6 +200,9 @@ func (l *leader) recordWith(rec *bus.Rec, id bus.NodeID, x *bus.Member) *bus.Rec
 	if !l.saved() {
 		next.Keepers = rec.Keepers
 	}
+	if rec.Absent != nil {
+		next.Absent = listAbsent(without(rec.Absent.IDs, id), rec.Absent.Floor)
+	}
 	if x != nil {
 		next.ISR = append(next.ISR, *x)
 	}
@@ -236,7 +242,8 @@ func (l *leader) publishRequired() {
 	sortMembers(members)
 	sure := 0
 	for _, x := range members {
-		sure += b2i(rec.Has(x) && (proposed == nil || proposed.Has(x)))
+		counts := func(r *bus.Rec) bool { return r.Has(x) && !r.IsAbsent(x.ID) }
+		sure += b2i(counts(rec) && (proposed == nil || counts(proposed)))
 	}
 	old := &l.inSync.required
 	if old.Tok != 0 && slices.Equal(members, old.Members) && old.Sure == sure && old.AckTimeout == l.ackTimeout() {

@@ -52,7 +52,7 @@ func (s *surveyor) rank(rec *bus.Rec, since uint64) *shardCopies {
 // complete its sync before the primary has saved its row, and then holds the only other copy if the primary is alone in the
 // in-sync set. Such a node has a short time to report its shard.
 func (s *surveyor) possibleNewcomer(rec *bus.Rec) *rankedCopy {
-	if len(rec.ISR) > 1 || s.now-s.quorumSince >= s.shortestWait() {
+	if rec.Copies() > 1 || s.now-s.quorumSince >= s.shortestWait() {
 		return nil
 	}
 	for _, p := range s.members.nodes {

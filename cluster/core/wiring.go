@@ -119,7 +119,7 @@ func (m *Machine) learnRec(r *bus.Rec, origin bool) {
 	m.seeEpoch(r.Epoch)
 	m.news.add(news{rec: r.Shard}, origin)
 	m.event(EvRecord, r.Primary.ID, r.Epoch, "shard %s has primary %s (incarnation %d), sequence %d, in-sync set of %d",
-		r.Shard.Short(), r.Primary.ID.Short(), r.Primary.Inc, r.Seq, len(r.ISR))
+		r.Shard.Short(), r.Primary.ID.Short(), r.Primary.Inc, r.Seq, r.Copies())
 	primaryChanged := oldPrimary != r.Primary
 	if r.Shard == m.shard() {
 		m.save("rec." + r.Shard.String()) // restarted with an older record, this node would overwrite its data with the old primary's

@@ -132,16 +132,18 @@ func (w *World) provablyComplete(shard bus.ShardID, in func(*proc) bool) bool {
 		return !slices.ContainsFunc(nodes, func(p *proc) bool { return !in(p) })
 	}
 	// A copy below the floor may hold every write that a client has seen, but cannot prove it.
-	reachesFloor := func(p *proc) bool {
-		return in(p) && (bus.Position{Marker: p.data.marker.Marker, Offset: p.data.offset}).Compare(w.check.floors[shard]) >= 0
-	}
+	reachesFloor := func(p *proc) bool { return in(p) && p.data.position().Compare(w.check.floors[shard]) >= 0 }
 	for _, rec := range w.check.bases(shard, 1<<63) {
 		mayHold := func(id bus.NodeID) bool { g := w.check.regs[id][shard]; return absent(id) || !rec.Newer(&g.Rec) }
 		if top := w.check.newest[shard]; rec.Newer(&top) && !w.newestVoters().quorum(mayHold) {
 			continue // the voters' answers prove that it was not chosen
 		}
 		intact := slices.ContainsFunc(w.procs, func(p *proc) bool { return in(p) && w.check.intact(p, &rec) })
-		member := w.p.Strict && slices.ContainsFunc(rec.ISR, func(x bus.Member) bool { return absent(x.ID) })
+		awaited := func(x bus.Member) bool {
+			replaces := func(p *proc) bool { return in(p) && rec.Replaces(p.data.position(), x.ID) }
+			return absent(x.ID) && !slices.ContainsFunc(nodes, replaces)
+		}
+		member := w.p.Strict && slices.ContainsFunc(rec.ISR, awaited)
 		if w.p.Strict && !slices.ContainsFunc(nodes, reachesFloor) {
 			member = member || slices.ContainsFunc(nodes, func(p *proc) bool { return !in(p) })
 		}

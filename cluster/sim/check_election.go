@@ -216,6 +216,8 @@ func (l loss) needed(q *proc) bool {
 	switch p := &l.w.p; {
 	case l.winner.data.marker.Marker.Epoch < q.keepsFor: // with the successor's marker, the winner has all that q handed over
 		return true
+	case p.Strict && l.base.IsAbsent(q.id): // later writes were acknowledged with one copy less
+		return l.write.offset <= l.base.Absent.Floor.Offset
 	case p.Strict:
 		return member
 	default:

@@ -104,6 +104,10 @@ func (d *dataset) copyOf(o *dataset) {
 	d.log, d.base = slices.Clone(o.log), o.base
 }
 
+func (d *dataset) position() bus.Position {
+	return bus.Position{Marker: d.marker.Marker, Offset: d.offset}
+}
+
 func (d *dataset) empty() bool { return d.keys == 0 }
 
 func (d *dataset) newReplID() bus.ReplID {

@@ -102,8 +102,8 @@
 //     over, or has saved it at a clean stop.
 //   - In async mode, only a failed primary without files holds it. It follows the shard's last move of slots or key groups,
 //     and the position of a node that has replicated since it was last a primary.
-//   - Every node that holds it has been silent for 2 T, and none must be awaited: a keeper, a member in strict mode, or
-//     the last primary in async mode unless the validity factor is 0.
+//   - Every node that holds it has been silent for 2 T, and none must be awaited: a keeper, a member in strict mode
+//     unless the write followed its listing as absent, or the last primary in async mode unless the validity factor is 0.
 //   - In a cold start after an upgrade from 0.3.0, neither copy has a marker, and their replication IDs are unrelated.
 //
 // # Convergence

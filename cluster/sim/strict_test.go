@@ -27,7 +27,14 @@ func TestStrict(t *testing.T) {
 	require.Greater(t, total.Elections, uint64(n/2))
 }
 
-// Nor is it in small clusters, and while one failover is ordered after the other.
+// Clients that pause for longer than the node timeout let primaries list their failed replicas as absent.
+func TestStrictWithIdleShards(t *testing.T) {
+	runSeeds(t, seedCount(100, 25), func(seed uint64) Plan {
+		return strictPlan(seed).with(func(p *Params) { p.ClientEvery = 2 * p.T })
+	})
+}
+
+// Strict mode also holds in small clusters, and while one failover is ordered after the other.
 func TestStrictElsewhere(t *testing.T) {
 	for name, plan := range map[string]func(uint64) Plan{"handovers": handPlan, "small clusters": smallPlan} {
 		t.Run(name, func(t *testing.T) {

@@ -269,7 +269,7 @@ func (v *View) Info() []Field {
 		Field{"cluster_slot_map_version", num(v.SlotVer)},
 		Field{"shard_epoch", num(v.Rec.Epoch)},
 		Field{"shard_seq", num(v.Rec.Seq)},
-		Field{"in_sync", strconv.Itoa(len(v.Rec.ISR))},
+		Field{"in_sync", strconv.Itoa(v.Rec.Copies())},
 		Field{"in_sync_member", flag(v.Nodes[v.Me].InSync && !v.Wait.OutsideSet)},
 		Field{"possible_loss", flag(v.Rec.Forced)},
 		Field{"cluster_serving", flag(v.Serving)},

@@ -41,7 +41,7 @@ func collectShard(s sink, v *topology.View) {
 	s.gauge("cluster_open_slots", "Slots that are marked MIGRATING or IMPORTING on this node.", float64(len(v.OpenSlots)))
 	if me.SlotCount > 0 {
 		s.gauge("shard_nodes", "The primary and its replicas.", float64(1+len(v.Replicas(v.Me))))
-		s.gauge("shard_in_sync_nodes", "Size of the in-sync set.", float64(len(v.Rec.ISR)))
+		s.gauge("shard_in_sync_nodes", "Size of the in-sync set.", float64(v.Rec.Copies()))
 		s.flag("shard_possible_loss", "Whether the shard resumed from a copy that may lack writes.", v.Rec.Forced)
 	}
 }

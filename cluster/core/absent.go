@@ -1,0 +1,47 @@
+package core
+
+import "github.com/sextantdb/sextant/bus"
+
+// This file lets a failed replica leave the in-sync set of an idle strict shard. While the replica is a member, a primary that has
+// crashed must wait for it. Removing it would cause the opposite wait: if the primary died and the replica returned, the replica
+// could not take over, although it has every committed write.
+//
+// The primary therefore only lists the member as absent (bus.AbsentMembers). Commits still wait for it, so the first write removes it
+// like any late member.
+
+// absentMembers returns the members that the next record must list as absent, and whether they differ from those in rec.
+func (l *leader) absentMembers(rec *bus.Rec) (ids []bus.NodeID, changed bool) {
+	if l.data.stat().Marker != l.marker() || l.inHandover() { // the floor is an offset after this primary's marker
+		return nil, false
+	}
+	for _, x := range rec.ISR {
+		q := l.members.find(x.ID)
+		failed := l.cfg.Strict && q != nil && q != l.me && q.failed
+		stillAway := rec.IsAbsent(x.ID) && !l.dataSideReports(l.data.report.Caught, x)
+		absent := failed || stillAway
+		if absent {
+			ids = append(ids, x.ID)
+		}
+		changed = changed || absent != rec.IsAbsent(x.ID)
+	}
+	return ids, changed
+}
+
+// proposeAbsent proposes the successor of rec that lists ids as absent.
+func (l *leader) proposeAbsent(rec *bus.Rec, ids []bus.NodeID) {
+	next := l.recordWith(rec, bus.NodeID{}, nil)
+	next.Absent = listAbsent(ids, bus.Position{Marker: l.marker(), Offset: l.data.report.Floor})
+	l.changeSet(rec, next)
+	for _, id := range ids {
+		if l.proposal.rec != nil && !rec.IsAbsent(id) {
+			l.out.event(EvInSyncRemoval, id, rec.Epoch, "it has failed. It can still take over if it returns before the next write")
+		}
+	}
+}
+
+func listAbsent(ids []bus.NodeID, floor bus.Position) *bus.AbsentMembers {
+	if len(ids) == 0 {
+		return nil
+	}
+	return &bus.AbsentMembers{IDs: ids, Floor: floor}
+}
