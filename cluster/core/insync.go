@@ -134,6 +134,8 @@ func (l *leader) removalReason(rec *bus.Rec, x bus.Member) string {
 	case !l.commitsAwaitSet():
 	case q != nil && q.leaving() && !l.me.leaving():
 		return "it is shutting down"
+	case q != nil && l.cfg.Strict && l.members.incarnationOf(q).Inc > x.Inc:
+		return "it has restarted or given up its copy"
 	case q != nil && l.exceedsValidity(q):
 		return "its data is older than cluster-replica-validity-factor allows"
 	case l.dataSideReports(l.data.report.Late, x):

@@ -67,6 +67,10 @@ func (l *link) ackProgress() {
 	if l.status().Step != progress.Streaming {
 		return
 	}
+	if l.mustResign() {
+		l.hangUp()
+		return
+	}
 	if l.fsynced() != l.acks.synced.Load() || d.Self != nil && d.Strict == nil && l.e.Stream.Offset() != l.acks.applied.Load() {
 		l.askAck()
 	}
@@ -96,9 +100,14 @@ func (l *link) appendAck(buf []byte) []byte {
 	l.acks.synced.Store(f)
 	on := f >= 0
 	offset, f = l.e.verifiedOffset(offset), l.e.verifiedOffset(f)
-	durable := l.e.deps.Strict != nil && l.e.deps.Strict.Durable()
-	if awaitsBase && (on || !durable) {
-		l.e.data.awaitBase(false)
+	durable := l.e.durable()
+	if awaitsBase {
+		if _, aofEnabled := l.e.storage.Fsynced(); on || !aofEnabled && !durable {
+			l.e.data.awaitBase(false)
+		}
+	}
+	if on || !durable || !awaitsBase {
+		l.resigned.Store(false)
 	}
 	// With durable strict replication, acknowledge only what the AOF has synced. The exception is a replica whose AOF
 	// was enabled at run time and is not ready: it acknowledges what it has applied, so that it stays in the in-sync

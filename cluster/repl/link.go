@@ -67,6 +67,8 @@ type link struct {
 	failure atomic.Pointer[string] // why the last attempt failed; nil after one that streamed
 	said    atomic.Pointer[Member] // who we have called ourselves since we stream; cluster mode only
 
+	resigned atomic.Bool // any goroutine: the node has acknowledged no data since resign
+
 	// interrupt ends the current wait for the network. It is nil during a full sync, and while commands are applied.
 	interrupt atomic.Pointer[func()]
 	watchdog  progress.Watchdog // owned by the engine's cron
@@ -295,6 +297,12 @@ func (l *link) attempt() error {
 		return err
 	}
 	defer l.stash.Store(nil)
+	if l.mustResign() {
+		e.warn(EvLink, "Leaving the in-sync set until the AOF rewrite ends, because appendfsync is always and the AOF has no base")
+		if err := l.resign(); err != nil {
+			return fmt.Errorf("leaving the in-sync set: %w", err)
+		}
+	}
 	return l.stream(l.beginStream(from, rest))
 }
 

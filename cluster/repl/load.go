@@ -188,8 +188,8 @@ func (l *link) load(in incoming, how LoadHow) error {
 		return err
 	}
 	inPlace := how == LoadInPlace
-	if s := e.deps.Strict; s != nil && inPlace {
-		if err := s.Discard(); err != nil {
+	if e.deps.Strict != nil && inPlace {
+		if err := l.resign(); err != nil {
 			return fmt.Errorf("full sync postponed, keeping the current data: %w", err)
 		}
 		if err := ctx.Err(); err != nil { // Discard waits for the disk
@@ -249,8 +249,8 @@ func (l *link) load(in incoming, how LoadHow) error {
 	e.emit(EvLoad, "Done loading RDB, keys loaded: %d, keys expired: 0.", got.keys)
 	if !inPlace {
 		// The AOF will have no base until its rewrite ends, so this node must not stay electable.
-		if s := e.deps.Strict; s != nil && base == "" && s.Durable() {
-			if err := s.Discard(); err != nil {
+		if base == "" && e.durable() {
+			if err := l.resign(); err != nil {
 				return abandon(err)
 			}
 			if err := ctx.Err(); err != nil { // Discard waits for the disk
@@ -285,12 +285,6 @@ func (l *link) load(in incoming, how LoadHow) error {
 	if !installed {
 		return abandon(err)
 	}
-	if s := e.deps.Strict; err == nil && s != nil && base != "" && !inPlace && s.Durable() && l.fsynced() < 0 {
-		// The adoption has failed, so the files lack the new data after all.
-		if err = s.Discard(); err != nil {
-			e.abandonHistory()
-		}
-	}
 	return err
 }
 
@@ -299,8 +293,9 @@ func (l *link) replaced(db int) error {
 	e := l.e
 	e.downstream.dropAll("this node completed a full sync from its own primary")
 	l.resetApplier(db)
+	_, aofEnabled := e.storage.Fsynced()
+	e.data.awaitBase(aofEnabled || e.durable())
 	if s := e.deps.Strict; s != nil {
-		e.data.awaitBase(s.Durable())
 		if err := s.Replaced(); err != nil {
 			e.abandonHistory() // or the next connection would go on from here
 			return err

@@ -14,7 +14,7 @@ type replicaData struct {
 	diverged   *divergence      // nil unless a command of the primary has failed; see diverge.go
 	flushed    bool             // see Engine.Flushed
 	reverted   bool             // see Status.Reverted
-	awaitsBase bool             // a durable strict replica has had a full sync, and its AOF has no base yet
+	awaitsBase bool             // a full sync has replaced the data, and the AOF has no base for it yet
 	received   *receivedFile    // see Engine.FileAhead
 	ancestor   *rdb.Replication // see Engine.SetAncestor
 	loaded     *loadedPosition  // nil if unknown

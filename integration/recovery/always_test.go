@@ -144,3 +144,27 @@ func TestStrictMemberLeavesTheSetIfItCannotAdoptABase(t *testing.T) {
 	replica.Await("the end of the membership", func() bool { return replica.ClusterInfo("in_sync_member") == "0" })
 	c.Kill(c.Nodes...)
 }
+
+func TestStrictMemberLeavesTheSetIfItIsSwitchedToAlwaysWithoutABase(t *testing.T) {
+	t.Parallel()
+	directives := proc.Words(strictAlways, "--appendfsync", "everysec", "--cluster-strict-ack-timeout", 600000)
+	c, primary := singleShard(t, directives...)
+	primary.MustRetry("SET", "k", "v")
+	replica := c.NewNode(proc.Words(directives, endlessRewrite, needsRewrite)...).Start()
+	c.Replicate(c.Join(replica, primary), primary)
+	awaitMember(replica)
+	replica.AwaitInfo("aof_rewrite_in_progress", "1")
+
+	replica.Must("CONFIG", "SET", "appendfsync", "always")
+	left := func() bool {
+		return primary.ClusterInfo("in_sync") == "1" && replica.ClusterInfo("in_sync_member") == "0"
+	}
+	primary.Await("the replica leaves the set", left)
+	proc.Throughout(time.Second, func() { require.True(t, left()) })
+
+	replica.Must("CONFIG", "SET", "appendfsync", "everysec")
+	awaitMember(replica)
+	replica.Must("CONFIG", "SET", "appendfsync", "always")
+	primary.Await("the replica leaves the set again", left)
+	c.Kill(c.Nodes...)
+}
