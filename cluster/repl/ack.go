@@ -6,11 +6,49 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/shard/progress"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
 )
+
+// receivedOption is an option of REPLCONF ACK from a replica that acknowledges each read. It shows progress within a large value.
+// Redis, Valkey and releases up to 0.11.0 ignore it.
+const receivedOption = "RECEIVED"
+
+// ack is the content of a REPLCONF ACK.
+type ack struct {
+	applied  int64
+	synced   int64 // -1 if absent
+	received int64 // 0 if absent
+	diverged bool
+}
+
+// parseAck reads REPLCONF ACK OFFSET [OPTION VALUE]..., and skips unknown options.
+func parseAck(args [][]byte) (_ ack, ok bool) {
+	a := ack{synced: -1}
+	for i := 1; i+1 < len(args); i += 2 {
+		var field *int64
+		switch option := args[i]; {
+		case i == 1:
+			field = &a.applied
+		case command.Is(option, "FACK"):
+			field = &a.synced
+		case command.Is(option, receivedOption):
+			field = &a.received
+		default:
+			a.diverged = a.diverged || command.Is(option, divergedOption)
+			continue
+		}
+		var err error
+		if *field, err = strconv.ParseInt(string(args[i+1]), 10, 64); err != nil {
+			return a, false
+		}
+	}
+	return a, true
+}
 
 // ackState is what a replica has acknowledged on its current connection, and what its primary waits for.
 type ackState struct {
 	requested atomic.Int64 // the offset after the last GETACK, or at the start of the stream
+	received  atomic.Int64 // the offset after the last byte that was read
 
 	// The offsets when the last acknowledgement was built. Written under link.out.
 	applied, synced atomic.Int64
@@ -93,7 +131,7 @@ func (l *link) sendAck() error {
 
 // appendAck builds an acknowledgement. REQUIRES: out.
 func (l *link) appendAck(buf []byte) []byte {
-	var off, fack [20]byte
+	var off, fack, read [20]byte
 	awaitsBase := l.e.data.get().awaitsBase // first, so that f is from after that full sync
 	offset, f := l.e.Stream.Offset(), l.fsynced()
 	l.acks.applied.Store(offset)
@@ -131,6 +169,8 @@ func (l *link) appendAck(buf []byte) []byte {
 	}
 	if l.e.data.get().diverged != nil {
 		args[n], args[n+1], n = []byte(divergedOption), []byte("1"), n+2
+	} else if l.e.acksEachRead() {
+		args[n], args[n+1], n = []byte(receivedOption), strconv.AppendInt(read[:0], l.acks.received.Load(), 10), n+2
 	}
 	return resp.AppendCommand(buf, args[:n]...)
 }

@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"bytes"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -41,6 +42,20 @@ func TestFsyncIsAcknowledgedAtOnceOnlyIfRequested(t *testing.T) {
 	require.True(t, acknowledges(l.ackSync, end-1))
 	require.True(t, acknowledges(l.ackSync, end), "the first fsync did not cover the request")
 	require.False(t, acknowledges(l.ackSync, end+1))
+}
+
+func TestParseAck(t *testing.T) {
+	for text, want := range map[string]ack{
+		"5":                    {applied: 5, synced: -1},
+		"5 fack 3 RECEIVED 9":  {applied: 5, synced: 3, received: 9},
+		"5 LATER x DIVERGED 1": {applied: 5, synced: -1, diverged: true},
+	} {
+		got, ok := parseAck(bytes.Fields([]byte("REPLCONF ACK " + text)))
+		require.True(t, ok, text)
+		require.Equal(t, want, got, text)
+	}
+	_, ok := parseAck(bytes.Fields([]byte("REPLCONF ACK 5 FACK x")))
+	require.False(t, ok)
 }
 
 func TestDurableStrictReplicaAcknowledgesOnlySyncedWrites(t *testing.T) {

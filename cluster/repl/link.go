@@ -620,6 +620,7 @@ func (l *link) stream(conn io.Reader) error {
 	e.reopenMarker()
 	l.said.Store(nil)
 	l.acks.requested.Store(e.Stream.Offset())
+	l.acks.received.Store(e.Stream.Offset())
 	l.acks.synced.Store(-1)
 	l.update((*progress.Link).Stream)
 	l.askAck()
@@ -679,6 +680,7 @@ func (l *link) stream(conn io.Reader) error {
 		l.interrupt.Store(nil)
 		end += n
 		unacked += n
+		l.acks.received.Add(int64(n))
 		if err != nil && n == 0 {
 			var timeout net.Error
 			if errors.As(err, &timeout) && timeout.Timeout() {

@@ -304,18 +304,13 @@ func (r *Replica) said(args [][]byte) bool {
 		e.warn(EvReplicaDropped, "Replica generated a reply to command '%s', disconnecting it: %s", e.disp.CommandName(args), r.name())
 		return false
 	}
-	off, err := strconv.ParseInt(string(args[2]), 10, 64)
-	if err != nil {
+	ack, ok := parseAck(args)
+	if !ok {
 		return true
 	}
-	fack := int64(-1)
-	if len(args) > 4 && command.Is(args[3], "FACK") {
-		if fack, err = strconv.ParseInt(string(args[4]), 10, 64); err != nil {
-			return true
-		}
-	}
 	e.mu.Lock()
-	r.progress.Ack(off, fack, command.Is(args[len(args)-2], divergedOption), e.deps.Now())
+	r.progress.Ack(ack.applied, ack.synced, ack.diverged, e.deps.Now())
+	r.progress.Receipt(ack.received)
 	if r.hold != nil {
 		r.hold.Ack(r.progress.Applied)
 	}

@@ -72,6 +72,7 @@ type dataset struct {
 	loading  bool      // the data is being discarded for a full sync
 	baseless bool      // under appendfsync always, the files hold the data from before a full sync until the next save ends
 	slowSync core.Mono // if not 0, the next sync is a full one and takes so long
+	trickle  core.Mono // if not 0, the link carries one entry in this time
 
 	stuckSince, stuck core.Mono // the data path hangs during this interval
 	loaded            core.Mono // the load at startup ends then

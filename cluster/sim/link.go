@@ -237,11 +237,14 @@ func (d *dataset) pump(l *feed) {
 	if l.ackLost || l.ackedAs != d.p.view.Incarnation {
 		d.ack(l)
 	}
-	if l.sent == s.offset {
+	if l.sent == s.offset || d.trickle != 0 && w.now < l.last+d.trickle {
 		return
 	}
 	ops := slices.Clone(s.log[l.sent-s.base:])
-	l.sent = s.offset
+	if d.trickle != 0 {
+		ops = ops[:1]
+	}
+	l.sent += int64(len(ops))
 	l.last = max(l.last+1, w.now+w.net.lat[l.y.i][l.x.i]+w.net.r.in(0, w.p.Jitter)+w.net.retransmissions(l.y, l.x))
 	d.arrive(l, ops, s.replid)
 }

@@ -49,7 +49,8 @@ type client struct {
 	pending  pending // valid unless waitsFor is notWaiting
 	waitsFor waitReason
 	waiter   barrier.Waiter // of pending
-	job      *job           // the command that it is suspended for
+	window   windowUse
+	job      *job // the command that it is suspended for
 	queueing queueing
 	lockWait
 	retries int // its functions in lockWaits, which keep it on this loop

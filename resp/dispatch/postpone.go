@@ -91,6 +91,7 @@ func (c *client) endWait() {
 	case atBarrier:
 		c.sess.Clear(session.Blocked)
 		c.d.Stats.Blocked.Add(-1)
+		c.endWindowWait()
 		c.conn.UnlimitInput()
 		c.conn.Resume()
 	}

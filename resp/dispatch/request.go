@@ -112,6 +112,9 @@ func (w *worker) run(c *client, cmd *command.Command, argv [][]byte, flags comma
 	if (gates&GateMoving != 0 || w.d.barrier.Throttles().OnKeys() != 0) && w.awaitKeys(c, cmd, flags, gates) {
 		return w.unlock(postponed)
 	}
+	if p := w.d.commit.Load(); p != nil && calls.Writes(flags) && w.awaitWindow(c, cmd, *p) {
+		return w.unlock(postponed)
+	}
 
 	if flags&command.Blocking != 0 && c.hook().ClientLeft(flags) { // it would take data that another client can still receive
 		c.conn.Close(io.EOF)

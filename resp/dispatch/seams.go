@@ -67,6 +67,7 @@ type Broadcaster interface {
 // Commit is what replies wait for beyond being computed: that the stream is on disk, on replicas, or wherever else it
 // must be before a client may know. Its numbers are a count of the stream's bytes that never goes back.
 type Commit interface {
+	Window
 	// Need is the number up to which what has happened by now must be committed before a client may know of it; not above
 	// what server.Release was last told: at once. Replies to reads wait for what they tell, so that nobody sees what could still
 	// be undone; those that tell nothing of the data do not wait.

@@ -13,6 +13,7 @@
 //
 // A reply waits for the fsync under appendfsync always, and for every member of the in-sync set in strict mode.
 // The dispatcher tags a reply with Tracker.Need, and the server sends it once Ready.Release has reached the tag.
+// In strict mode, bulk writers also wait before they run; see window.go.
 //
 // # Lock order
 //

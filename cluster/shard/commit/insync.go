@@ -1,9 +1,6 @@
 package commit
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // Requirement is the in-sync set that the cluster state machine has chosen, without this node.
 type Requirement struct {
@@ -19,7 +16,7 @@ func (r Requirement) slowAfter() time.Duration { return r.AckTimeout / 4 }
 type Report struct {
 	Token  uint64
 	Caught uint64 // has every committed write, and all that this term inherited
-	Late   uint64 // has delayed a commit for AckTimeout
+	Late   uint64 // has delayed a commit for AckTimeout; in strict mode, see delayingReplies
 	Slow   uint64 // has delayed a commit for a quarter of AckTimeout
 }
 
@@ -37,7 +34,8 @@ type inSyncSet struct {
 	replicated int64 // acked as a total
 	wasAlone   bool  // alone at the last Advance
 
-	demand []sample // Journal.NeededOffset at each Report within AckTimeout, and at the one before
+	delays delays
+	window window
 
 	shortages uint64 // how often the set has fallen below minCopies
 	shortage  uint64 // the number of the current shortage, or 0
@@ -52,7 +50,7 @@ type sample struct {
 // begin starts a term as a strict primary.
 func (z *inSyncSet) begin() {
 	z.holding, z.acked, z.replicated = true, -1, NoWait
-	z.demand, z.shortage = nil, 0
+	z.delays, z.window, z.shortage = delays{}, window{}, 0
 	z.countCopies()
 }
 
@@ -124,6 +122,7 @@ func (s *State) Report(now time.Duration) Report {
 	r := Report{Token: z.required.Token, Caught: s.caught()}
 	if z.holding {
 		r.Slow, r.Late = s.delayingReplies(now)
+		s.resizeWindow(now)
 	} else {
 		r.Slow, r.Late = s.delayingWaits(now)
 	}
@@ -132,24 +131,6 @@ func (s *State) Report(now time.Duration) Report {
 		r.Caught &^= r.Late // or a member that was removed could join again while the same wait is pending
 	}
 	return r
-}
-
-// delayingReplies returns Report.Slow and Report.Late in strict mode.
-func (s *State) delayingReplies(now time.Duration) (slow, late uint64) {
-	z := &s.set
-	z.demand = append(z.demand, sample{now, s.journal.NeededOffset()})
-	for len(z.demand) > 1 && now-z.demand[1].at > z.required.AckTimeout {
-		z.demand = slices.Delete(z.demand, 0, 1)
-	}
-	delayingFor := func(limit time.Duration) uint64 {
-		for _, old := range slices.Backward(z.demand) {
-			if old.offset > z.acked && now-old.at > limit {
-				return s.membersBehind(old.offset)
-			}
-		}
-		return 0
-	}
-	return delayingFor(z.required.slowAfter()), delayingFor(z.required.AckTimeout)
 }
 
 // advanceSet commits what all members have acknowledged. It returns Ready.Report.

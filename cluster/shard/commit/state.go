@@ -33,6 +33,8 @@ type Replica struct {
 	Applied int64  // acknowledged offset
 	Synced  int64  // offset that the replica's AOF has synced
 	Syncing bool   // its full sync is incomplete, so it has no position, not even offset 0
+	// Received is the offset that the replica has read from its link, which may be inside a command. It is 0 unless reported.
+	Received int64
 }
 
 // Disk is the progress of the local AOF.

@@ -48,6 +48,7 @@ type State struct {
 	Stage    Stage
 	Applied  int64 // the acknowledged offset
 	Durable  int64 // the offset that the replica's files would bring back
+	Received int64 // the offset that the replica has read, if it reports that
 	HeardAt  int64
 	Diverged bool // according to the last acknowledgement
 
@@ -107,6 +108,9 @@ func (s *State) Ack(applied, durable int64, diverged bool, now int64) {
 	s.Applied, s.Durable, s.Diverged, s.HeardAt = max(s.Applied, applied), max(s.Durable, durable), diverged, now
 	s.acked = true
 }
+
+// Receipt records how far the replica has read the stream.
+func (s *State) Receipt(received int64) { s.Received = max(s.Received, received) }
 
 // Loaded records that the replica has a whole copy, from a full sync or from an earlier connection. The stream ends at end.
 func (s *State) Loaded(end int64) {

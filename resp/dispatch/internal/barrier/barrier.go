@@ -136,7 +136,7 @@ func (b *Barrier) Blocks(p *Probe) bool {
 // activeLocked returns those of p's reasons that are active, and the first slot whose holds delay the command.
 func (b *Barrier) activeLocked(p *Probe) (active Reasons, held slot.Slot) {
 	m := &b.mu
-	active = LoadReasons.When(m.waitTimer != nil) | m.pause.active() | m.holds.anySlot() |
+	active = WindowFull | LoadReasons.When(m.waitTimer != nil) | m.pause.active() | m.holds.anySlot() |
 		b.throttles.Load().OnKeys() | KeyMoving.When(p.Reasons&KeyMoving != 0 && p.UsesKey(m.moving))
 	if p.Reasons&migrationReasons != 0 {
 		active |= p.Throttles.On(p.Slots[0])

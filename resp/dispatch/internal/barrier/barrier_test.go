@@ -35,9 +35,11 @@ func TestWaitRules(t *testing.T) {
 		{KeyMoving, ".xx...xxx", keysMoved},
 		{SnapshotFull, ".......x.", throttlesChanged},
 		{BacklogFull, "........x", throttlesChanged},
+		{WindowFull, ".xx...xxx", throttlesChanged},
 	}
 	require.Len(t, waitRules, len(rows))
-	for active := range Reasons(1) << len(rows) {
+	for bits := range 1 << len(rows) {
+		active := Reasons(bits)
 		for i, a := range commands {
 			var want waitRule
 			for _, row := range rows {

@@ -26,6 +26,7 @@ const (
 	KeyMoving                            // see HoldKeys
 	SnapshotFull                         // see ThrottleWrites
 	BacklogFull                          // see SetBacklog
+	WindowFull                           // the replicas are too far behind for this write; the caller decides that, and calls Rerouted
 
 	LoadReasons      = LoadBeginning | AnyLoadBeginning
 	PauseReasons     = allPaused | writesPaused
@@ -100,6 +101,7 @@ var waitRules = [...]waitRule{
 	{KeyMoving, accessWrite, keysMoved, false},
 	{SnapshotFull, AccessSnapshot, throttlesChanged, true},
 	{BacklogFull, AccessBacklog, throttlesChanged, true},
+	{WindowFull, accessWrite, throttlesChanged, true},
 }
 
 // decide returns the first rule that delays a command while the reasons are active, or the zero rule.
