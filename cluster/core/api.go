@@ -146,6 +146,8 @@ type Local struct {
 	Synced bool
 	// Diverged is true on a replica that has failed to apply a command. Synced is then false, and Offset is before that command.
 	Diverged bool
+	// Promised is the offset that a replica has acknowledged but not applied yet, or 0. It has Marker as far as it is committed.
+	Promised int64
 	// Primary: Paused repeats the token of the Pause now in force, 0 when writes flow. Offset
 	// must have been read after the last write before the pause.
 	Paused uint64

@@ -73,6 +73,7 @@ func (d *localData) ownCopy(l Local) Local {
 	}
 	if foreign || l.Damaged {
 		l.ReplID, l.ReplID2, l.Second, l.Offset, l.Synced, l.LinkUp = bus.ReplID{}, bus.ReplID{}, 0, 0, false, false
+		l.Promised = 0
 		l.Empty = !l.Damaged // an empty node must not replace damaged files
 		l.Loading = l.Loading && !l.Damaged
 	}
@@ -121,7 +122,7 @@ func (d *localData) awaitsSync() bool {
 // stat describes the copy. It lacks the flags that nodeStatus and leader add.
 func (d *localData) stat() bus.Stat {
 	l := &d.report
-	s := bus.Stat{Shard: d.shard(), ReplID: l.ReplID, ReplID2: l.ReplID2, Second: l.Second, Offset: l.Offset, Unchanged: l.Unchanged}
+	s := bus.Stat{Shard: d.shard(), ReplID: l.ReplID, ReplID2: l.ReplID2, Second: l.Second, Offset: max(l.Offset, l.Promised), Unchanged: l.Unchanged}
 	s.Flags = flagIf(l.CannotPersist, bus.StatCannotPersist) | flagIf(d.restoring(), bus.StatRestored) |
 		flagIf(d.tooOld || l.Diverged, bus.StatStale) | flagIf(l.LinkUp, bus.StatLinkUp) | flagIf(l.Synced, bus.StatSynced) |
 		flagIf(l.Loading, bus.StatLoading) | flagIf(l.Empty, bus.StatEmpty) | flagIf(d.stalled(), bus.StatStuck) |

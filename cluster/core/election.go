@@ -65,7 +65,7 @@ type obstacle uint8
 const (
 	noObstacle   obstacle = iota
 	notNeeded             // the shard has a working primary, or needs no record
-	unfit                 // this node is damaged, loading, stalled or leaving, or must not fail over
+	unfit                 // this node is damaged, loading, stalled or leaving, has writes to apply, or must not fail over
 	copyTooOld            // only an operator can decide whether this restored copy should serve
 	restoreWaits          // a restore needs a handover, or cannot succeed
 	awaitsCopy            // the survey has not shown that this node may win
@@ -88,7 +88,7 @@ func (l *leader) candidacy(rec *bus.Rec) (bus.VoteReason, obstacle) {
 		return bus.VoteNewShard, noObstacle
 	case newest.IsZero():
 		return 0, notNeeded
-	case report.Loading, l.data.stuck(), l.me.leaving():
+	case report.Loading, report.Promised != 0, l.data.stuck(), l.me.leaving():
 		return 0, unfit
 	case rec.Primary == l.member() && rec.Epoch >= l.fence:
 		return 0, notNeeded // with a higher fence, this node leads again only after an election

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/membership/peers"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
 	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/cluster/repl"
@@ -106,6 +107,21 @@ type replStorage struct{ n *node }
 func (s replStorage) Exclusive(f func())     { s.n.exclusive(f) }
 func (s replStorage) Fsynced() (int64, bool) { return s.n.aof.Fsynced() }
 func (s replStorage) StreamAwaited()         { s.n.aof.Commit() }
+
+// PromiseSettled sets the proof of appendfsync always, which fileSettingsNow has withheld.
+func (s replStorage) PromiseSettled() {
+	if s.n.commits.Fsync() {
+		s.n.goes(s.n.files.MarkAlways)
+	}
+}
+
+// fileSettingsNow is fileSettings for the present state. A replica that was switched to appendfsync always may still have
+// acknowledged writes that it has not applied. Its AOF must not count as complete without them.
+func (n *node) fileSettingsNow() datadir.Settings {
+	settings := fileSettings(n.cfg.Now())
+	settings.FsyncAlways = settings.FsyncAlways && n.repl.Promised() == 0
+	return settings
+}
 
 // Supersede also excludes a save point that has passed its checks but has not started.
 func (s replStorage) Supersede(rename func() error) error {

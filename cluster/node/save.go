@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
-	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
 	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/node/internal/memlimit"
 	"github.com/sextantdb/sextant/cluster/shard"
@@ -39,7 +38,7 @@ func (n *node) buildPersistence() {
 		HideUserData:   func() bool { return n.cfg.Now().HideUserDataFromLog },
 	}, n.repl.Stream, func() persist.AOFSettings { return n.aofSettings(n.cfg.Now()) }, aofObserver{n})
 	n.saver, n.loader, n.aof = n.persist.Saver, n.persist.Loader, n.persist.AOF
-	n.files.Open(fs, func() datadir.Settings { return fileSettings(n.cfg.Now()) }, n.persist, n.log)
+	n.files.Open(fs, n.fileSettingsNow, n.persist, n.log)
 	n.markers = host.NewMarkers(envOf(n), n.repl, n.persist, &n.files, n.saveNow)
 }
 

@@ -13,11 +13,15 @@ import (
 // Redis, Valkey and releases up to 0.11.0 ignore it.
 const receivedOption = "RECEIVED"
 
+// promisedOption carries progress.Intake.Promised. A primary that ignores it waits until the replica has applied the writes.
+const promisedOption = "PROMISED"
+
 // ack is the content of a REPLCONF ACK.
 type ack struct {
 	applied  int64
 	synced   int64 // -1 if absent
 	received int64 // 0 if absent
+	promised int64 // 0 if absent
 	diverged bool
 }
 
@@ -33,6 +37,8 @@ func parseAck(args [][]byte) (_ ack, ok bool) {
 			field = &a.synced
 		case command.Is(option, receivedOption):
 			field = &a.received
+		case command.Is(option, promisedOption):
+			field = &a.promised
 		default:
 			a.diverged = a.diverged || command.Is(option, divergedOption)
 			continue
@@ -131,7 +137,7 @@ func (l *link) sendAck() error {
 
 // appendAck builds an acknowledgement. REQUIRES: out.
 func (l *link) appendAck(buf []byte) []byte {
-	var off, fack, read [20]byte
+	var off, fack, read, ahead [20]byte
 	awaitsBase := l.e.data.get().awaitsBase // first, so that f is from after that full sync
 	offset, f := l.e.Stream.Offset(), l.fsynced()
 	l.acks.applied.Store(offset)
@@ -163,7 +169,7 @@ func (l *link) appendAck(buf []byte) []byte {
 		}
 	}
 	// With append, every word would escape to the heap.
-	args, n := [7][]byte{[]byte("REPLCONF"), []byte("ACK"), strconv.AppendInt(off[:0], offset, 10)}, 3
+	args, n := [9][]byte{[]byte("REPLCONF"), []byte("ACK"), strconv.AppendInt(off[:0], offset, 10)}, 3
 	if on {
 		args[n], args[n+1], n = []byte("FACK"), strconv.AppendInt(fack[:0], f, 10), n+2
 	}
@@ -171,6 +177,9 @@ func (l *link) appendAck(buf []byte) []byte {
 		args[n], args[n+1], n = []byte(divergedOption), []byte("1"), n+2
 	} else if l.e.acksEachRead() {
 		args[n], args[n+1], n = []byte(receivedOption), strconv.AppendInt(read[:0], l.acks.received.Load(), 10), n+2
+		if promised := l.e.promised(); promised != 0 {
+			args[n], args[n+1], n = []byte(promisedOption), strconv.AppendInt(ahead[:0], promised, 10), n+2
+		}
 	}
 	return resp.AppendCommand(buf, args[:n]...)
 }

@@ -48,6 +48,7 @@ func TestParseAck(t *testing.T) {
 	for text, want := range map[string]ack{
 		"5":                    {applied: 5, synced: -1},
 		"5 fack 3 RECEIVED 9":  {applied: 5, synced: 3, received: 9},
+		"5 PROMISED 8":         {applied: 5, synced: -1, promised: 8},
 		"5 LATER x DIVERGED 1": {applied: 5, synced: -1, diverged: true},
 	} {
 		got, ok := parseAck(bytes.Fields([]byte("REPLCONF ACK " + text)))

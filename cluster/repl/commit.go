@@ -94,7 +94,7 @@ func (e *primarySide) trackLocked(r *Replica) {
 	if r.trackedLocked() {
 		e.commits.SetReplica(commit.Replica{
 			ID: r.id, Member: commit.Member(r.member), Applied: r.progress.Applied, Synced: r.progress.Durable, Syncing: !r.progress.Has(0),
-			Received: r.progress.Received,
+			Received: r.progress.Received, Promised: r.progress.Promised,
 		})
 	}
 }

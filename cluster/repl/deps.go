@@ -88,6 +88,8 @@ type Storage interface {
 	// StreamAwaited announces that something may depend on the stream so far being in the AOF, which may otherwise put off writing
 	// the primary's stream. It must not block.
 	StreamAwaited()
+	// PromiseSettled announces that Engine.Promised has returned to 0. It must not block.
+	PromiseSettled()
 	// KeepFiles is called before a full sync changes the node's data or files, to preserve those that it would destroy. primaryHas
 	// reports whether the primary is known to have every write up to a position; it may query the primary.
 	// current is the position of the data in memory, or nil.

@@ -34,6 +34,7 @@
 // that at most up to client-output-buffer-limit's replica class, beyond which the replica is
 // dropped and counted. With Options.Tail, older bytes move to disk instead, within a tailBudget (tail.go, absent.go).
 // What a replica keeps of the stream while it loads what a side channel sends is bounded by the same
-// directive; beyond it the replica stops reading. A transfer keeps at most chunkQueue chunks per replica. At most
+// directive; beyond it the replica stops reading. What it keeps while its applier stalls is bounded by readAheadBytes.
+// A transfer keeps at most chunkQueue chunks per replica. At most
 // maxHandshakes clients that said REPLCONF and not yet PSYNC are remembered.
 package repl

@@ -367,6 +367,7 @@ func (s *stash) get(p []byte) (n int) {
 	n = copy(p, s.blocks[0])
 	s.bytes -= int64(n)
 	if s.blocks[0] = s.blocks[0][n:]; len(s.blocks[0]) == 0 {
+		s.blocks[0] = nil // or the array would keep the block's memory
 		s.blocks = s.blocks[1:]
 	}
 	return n

@@ -150,6 +150,8 @@ type Status struct {
 	Reverted bool
 	journal.History
 	Offset int64
+	// Promised is the result of Engine.Promised.
+	Promised int64
 	// Marker is the last marker at Offset. Copies are compared by Marker.Limit(Offset).
 	Marker journal.Marker
 	Paused bool

@@ -119,7 +119,7 @@ func (e *replicaSide) linkRows(emit func(name, value string)) {
 	emit("master_link_status", status)
 	num("master_last_io_seconds_ago", ago)
 	flag("master_sync_in_progress", state == progress.Transferring)
-	num("slave_read_repl_offset", off+e.unapplied.Load())
+	num("slave_read_repl_offset", max(off+e.unapplied.Load(), e.promised()))
 	num("slave_repl_offset", e.verifiedOffset(off))
 	if s := l.stash.Load(); s != nil || o.DualChannel {
 		size, peak := s.size()

@@ -124,7 +124,8 @@ func newLinkIn(e *replicaSide, host string, port int, state progress.Link) *link
 	return l
 }
 
-// stop makes run end soon: at most the command being applied is finished, or the load of a file that refills empty memory.
+// stop makes run end soon: at most the command being applied is finished, or the writes that were acknowledged ahead, or the load of a
+// file that refills empty memory.
 func (l *link) stop() {
 	l.stopped.Store(true)
 	l.cancel()
@@ -248,6 +249,9 @@ func (c *timedConn) Read(p []byte) (n int, err error) {
 // attempt is one connection from its making to its end. It always returns an error.
 func (l *link) attempt() error {
 	e := l.e
+	if err := l.settle(); err != nil { // of a stream that has failed
+		return err
+	}
 	o := e.opts.Load()
 	l.update((*progress.Link).Connect)
 	l.lastIO.Store(e.deps.Now())
@@ -625,6 +629,8 @@ func (l *link) stream(conn io.Reader) error {
 	l.update((*progress.Link).Stream)
 	l.askAck()
 
+	in := newReadAhead(l, conn)
+	defer in.close()
 	buf := make([]byte, readBytes)
 	kept, next, end := 0, 0, 0
 	var p resp.Parser
@@ -632,22 +638,24 @@ func (l *link) stream(conn io.Reader) error {
 	hangUp := l.hangUp
 	for {
 		for more := end > 0; more; {
-			if l.stopped.Load() {
-				return l.ctx.Err()
+			if e.promised() == 0 { // otherwise a pause would delay a failover
+				e.unapplied.Store(int64(end - kept))
+				e.disp.AwaitUnpaused(l.ctx.Done())
+				e.unapplied.Store(0)
 			}
-			e.unapplied.Store(int64(end - kept))
-			e.disp.AwaitUnpaused(l.ctx.Done())
-			e.unapplied.Store(0)
-			if l.stopped.Load() {
+			if l.mustEnd() {
 				return l.ctx.Err()
 			}
 			var err error
-			if kept, next, more, err = l.apply(&p, buf[:end], kept, next); err != nil {
+			in.beginBatch()
+			kept, next, more, err = l.apply(&p, buf[:end], kept, next)
+			in.endBatch()
+			if err != nil {
 				return err
 			}
 		}
 		if e.acksEachRead() {
-			if err := l.sendAck(); err != nil {
+			if err := l.sendAck(); err != nil && e.promised() == 0 { // otherwise the read fails after the promised bytes
 				return err
 			}
 		} else if unacked >= ackBytes {
@@ -676,11 +684,10 @@ func (l *link) stream(conn io.Reader) error {
 			next, end, kept = next-kept, end-kept, 0
 		}
 		l.interrupt.Store(&hangUp)
-		n, err := conn.Read(buf[end:])
+		n, err := in.Read(buf[end:])
 		l.interrupt.Store(nil)
 		end += n
 		unacked += n
-		l.acks.received.Add(int64(n))
 		if err != nil && n == 0 {
 			var timeout net.Error
 			if errors.As(err, &timeout) && timeout.Timeout() {

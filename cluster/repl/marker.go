@@ -12,7 +12,9 @@ import (
 func (e *Engine) AppendMarker(name string) int64 {
 	e.ensureBacklog()
 	defer e.Stream.Signal()
-	return e.Stream.AppendMarker(resp.AppendCommand(nil, rdb.MarkerCommand(name)...), journal.Marker(name))
+	return e.commits.Mark(func() int64 {
+		return e.Stream.AppendMarker(resp.AppendCommand(nil, rdb.MarkerCommand(name)...), journal.Marker(name))
+	})
 }
 
 // DiscardPosition stops the node from reporting, saving or resuming the position of its data. Call it before deleting that data.

@@ -66,6 +66,7 @@ type testStorage struct {
 func (s *testStorage) Exclusive(f func())                { s.exclusive(f) }
 func (*testStorage) Supersede(rename func() error) error { return rename() }
 func (*testStorage) StreamAwaited()                      {}
+func (*testStorage) PromiseSettled()                     {}
 func (*testStorage) SyncFailed(error)                    {}
 func (*testStorage) Fsynced() (int64, bool)              { return 0, false }
 

@@ -310,7 +310,7 @@ func (r *Replica) said(args [][]byte) bool {
 	}
 	e.mu.Lock()
 	r.progress.Ack(ack.applied, ack.synced, ack.diverged, e.deps.Now())
-	r.progress.Receipt(ack.received)
+	r.progress.Receipt(ack.received, ack.promised)
 	if r.hold != nil {
 		r.hold.Ack(r.progress.Applied)
 	}

@@ -25,6 +25,7 @@ type replicaSide struct {
 
 	member    atomic.Pointer[Member] // who the primary must be; nil: any node
 	unapplied atomic.Int64           // bytes of the primary's stream read while a pause keeps them from being applied
+	intake    intake                 // has its own lock
 
 	mu sync.Mutex
 	// Guarded by mu.
@@ -153,7 +154,8 @@ func (e *replicaSide) follow(host string, port int) bool {
 	return true
 }
 
-// beginPromotion ends the promise, and returns once nothing more of the primary's stream is applied. wrote is promise.wrote.
+// beginPromotion clears the pending role change, and returns once the link has applied all that it has acknowledged, and applies
+// nothing more. wrote is promise.wrote.
 // REQUIRES: Engine.roleMu.
 func (e *replicaSide) beginPromotion() (wrote bool) {
 	e.mu.Lock()
@@ -166,6 +168,7 @@ func (e *replicaSide) beginPromotion() (wrote bool) {
 			<-l.done
 		}
 	}
+	e.endPromise() // the link has kept it, unless a command has failed
 	return wrote
 }
 
@@ -243,6 +246,7 @@ func (e *replicaSide) maySync() bool {
 
 // describe fills in the position and the link.
 func (e *replicaSide) describe(st *Status) {
+	st.Promised = e.promised() // before the offset, which has reached it when it ends
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	st.History, st.Offset, st.Marker = e.Stream.Position() // before the link, so that a discarded position comes with Loading

@@ -34,7 +34,7 @@ type replyAudit struct {
 	// Reset at the start of each term.
 	inherited int64                // the end of the journal at that time
 	written   []int64              // by key: the end of its last write
-	appliedBy map[bus.Member]int64 // what each replica has applied, whether or not the primary knows
+	appliedBy map[bus.Member]int64 // what each replica has applied or queued, whether or not the primary knows
 
 	set core.InSync
 	// At some time, every member of the set had applied readable. The set also had enough copies for writable.

@@ -47,7 +47,7 @@ func (x *write) String() string {
 
 // lacks returns the writes up to last that d does not hold, oldest first.
 func (d *dataset) lacks(last *write) (out []*write) {
-	for own := d.last; last != nil && last != own; {
+	for own := d.lastHeld(); last != nil && last != own; {
 		if own.length() > last.length() {
 			own = own.prev
 		} else {

@@ -74,6 +74,8 @@ type dataset struct {
 	slowSync core.Mono // if not 0, the next sync is a full one and takes so long
 	trickle  core.Mono // if not 0, the link carries one entry in this time
 
+	slowRead slowRead
+
 	stuckSince, stuck core.Mono // the data path hangs during this interval
 	loaded            core.Mono // the load at startup ends then
 	damaged           bool      // the data files cannot be loaded, and no full sync has replaced them
@@ -162,9 +164,11 @@ func (d *dataset) die(keep keepData) {
 	d.closeLink()
 	d.baseless = false
 	if keep == keepAll {
+		d.endSlowRead()
 		d.p.saveNow()
 		return
 	}
+	d.slowRead = slowRead{}
 	if !d.p.up {
 		d.p.dataLife++
 	}
@@ -222,6 +226,9 @@ func (d *dataset) append(o op) {
 		d.unmarked++
 	}
 	d.apply(o)
+	if o.marker != nil {
+		d.p.srv.commits.SetMarker(d.offset)
+	}
 	if o.write != nil {
 		d.p.w.check.serving(d.p)
 	}

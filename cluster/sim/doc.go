@@ -13,6 +13,7 @@
 //   - proc.go, driver.go: a process, and the driver of its cluster machine
 //   - server.go: the driver of its shard controller and commit tracker
 //   - data.go, link.go, request.go: models of the journal, the replication link and the request path
+//   - slowread.go: a replica that acknowledges writes while a read blocks its applier
 //   - files.go: data files, saves, crashes and clean stops
 //   - transfer.go, transfer_job.go, transfer_files.go: the driver of atomic slot migration
 //   - units.go, units_client.go, check_units.go: cross-shard units (cluster/endpoint/txn) and their invariants

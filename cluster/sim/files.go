@@ -116,6 +116,7 @@ func (p *proc) kill(hostFails bool) {
 func (p *proc) exit(save bool) {
 	s, d := p.srv, &p.data
 	s.step(shard.Stop{})
+	d.endSlowRead()
 	final := bus.Position{Marker: d.marker.Marker, Offset: d.lastWrite}
 	if a := s.step(shard.Stopped{Changes: d.changes, Offset: d.offset, Final: final, Saved: save}).Admin; a != nil {
 		tok := p.admin(*a)

@@ -20,12 +20,13 @@ type feed struct {
 	last   core.Mono // when the last batch arrives
 	heard  core.Mono
 
-	received   []op   // entries that wait for inheriting
+	received   []op   // entries that wait for inheriting, or for a slow read
 	inheriting uint64 // the token of an AdminInheritMarks that has no reply yet, or 0
 
-	acked   int64  // the offset that the primary knows to be applied
-	ackLost bool   // the replica must repeat its acknowledgement
-	ackedAs uint64 // its incarnation in the last one
+	acked    int64  // the offset that the primary knows to be applied
+	promised int64  // the highest progress.Intake.Promised that the primary knows
+	ackLost  bool   // the replica must repeat its acknowledgement
+	ackedAs  uint64 // its incarnation in the last one
 }
 
 // feeds yields the open connections from this process to its replicas.
@@ -80,6 +81,9 @@ func (d *dataset) run(runNumber int) {
 		if !d.p.up || d.p.life != runNumber {
 			return
 		}
+		if d.answers() {
+			d.stepSlowRead()
+		}
 		if d.answers() && d.relaying && d.upstream.IP != "" {
 			d.pull()
 		}
@@ -101,7 +105,7 @@ func (d *dataset) pull() {
 		}
 		return
 	}
-	if d.p.r.pct(80) { // dials are less frequent than batches
+	if d.p.r.pct(80) || d.slowRead.until != 0 { // dials are less frequent than batches
 		return
 	}
 	y := w.byIP(d.upstream.IP)
@@ -267,6 +271,10 @@ func (d *dataset) arrive(l *feed, ops []op, id bus.ReplID) {
 
 // applyReceived applies the stream up to the next marks of open slots, which the cluster machine must have before any later entry.
 func (d *dataset) applyReceived(l *feed) {
+	if d.slowRead.until != 0 {
+		d.promiseReceived(l)
+		return
+	}
 	for len(l.received) > 0 && l.inheriting == 0 {
 		o := l.received[0]
 		l.received = l.received[1:]
@@ -286,13 +294,14 @@ func (d *dataset) applyReceived(l *feed) {
 func (d *dataset) ack(l *feed) {
 	w := d.p.w
 	offset, member := d.offset, bus.NewMember(d.p.id, d.p.view.Incarnation)
+	promised := d.slowRead.intake.Promised()
 	l.ackedAs = member.Inc
 	l.ackLost = d.baseless && w.p.Strict && !w.p.ablateBase
 	if l.ackLost {
 		return
 	}
 	if l.primaryAlive() {
-		l.y.srv.audit.applied(member, offset)
+		l.y.srv.audit.applied(member, offset+int64(len(d.slowRead.queue)))
 	}
 	var arrive func()
 	arrive = func() {
@@ -303,8 +312,8 @@ func (d *dataset) ack(l *feed) {
 		case held > w.now:
 			w.at(held-w.now+1, arrive)
 		default:
-			l.acked = max(l.acked, offset)
-			l.y.srv.commits.SetReplica(commit.Replica{ID: l.id, Member: trackedMember(member), Applied: l.acked})
+			l.acked, l.promised = max(l.acked, offset), max(l.promised, promised)
+			l.y.srv.commits.SetReplica(commit.Replica{ID: l.id, Member: trackedMember(member), Applied: l.acked, Promised: l.promised})
 			l.y.srv.advance()
 		}
 	}

@@ -62,6 +62,7 @@ type Params struct {
 	waits, ablateWaits     bool      // endpoint links with blocked commands; without the owner's rule
 	witness                bool      // the first spare node is a witness
 	readers                bool      // replicas prove which slots they may serve; needs Migrations
+	slowReads              bool      // reads block the appliers of replicas; excludes readers
 	keyGroups              bool      // those changes are of the key groups
 	ablateGroups           groupsRule
 	ablateJointConsensus   bool // the shared state ignores changes of the voters

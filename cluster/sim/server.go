@@ -158,6 +158,7 @@ func (s *server) perform(t shard.Task) {
 	case shard.TaskPromote:
 		if d.relaying {
 			d.unlink()
+			d.endSlowRead()
 			d.dropReplicas()
 			d.fork()
 			d.relaying, d.synced, d.upstream = false, false, core.RoleChange{}
@@ -307,6 +308,7 @@ func (s *server) report() core.Local {
 		Loading: d.loading, Synced: d.synced, Floor: s.commits.Floor(d.lastWrite), Marker: d.marker, Unsaved: s.unsaved(),
 		Cache: s.p.isCache(), Moving: d.inTransit() || s.shared != nil && s.shared.groups.moving(),
 	}
+	l.Promised = d.slowRead.intake.Promised()
 	files := s.p.files.snapshot
 	l.UnmarkedFiles = files.isUnmarked()
 	if l.Cache && files.marker.Shard == d.marker.Shard {

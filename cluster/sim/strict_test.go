@@ -27,6 +27,22 @@ func TestStrict(t *testing.T) {
 	require.Greater(t, total.Elections, uint64(n/2))
 }
 
+// Replicas acknowledge writes that they have not applied.
+func TestStrictWithSlowReads(t *testing.T) {
+	for name, plan := range map[string]func(uint64) Plan{
+		"faults":     strictPlan,
+		"handovers":  handPlan,
+		"migrations": func(seed uint64) Plan { return newPlan(seed, *simLen, migrating) },
+		"units":      func(seed uint64) Plan { return unitPlan(seed, func(*Params) {}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			runSeeds(t, seedCount(40, 10), func(seed uint64) Plan {
+				return inStrictMode(plan(seed)).with(func(p *Params) { p.slowReads = true })
+			})
+		})
+	}
+}
+
 // Clients that pause for longer than the node timeout let primaries list their failed replicas as absent.
 func TestStrictWithIdleShards(t *testing.T) {
 	runSeeds(t, seedCount(100, 25), func(seed uint64) Plan {

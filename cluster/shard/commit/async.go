@@ -27,7 +27,7 @@ func (s *State) delayingWaits(now time.Duration) (slow, late uint64) {
 		}
 		offset := w.Goal.Offset
 		if w.Goal.Level&Background != 0 {
-			offset = min(offset, s.appliedByAll()+1)
+			offset = min(offset, s.ackedByAll()+1)
 		}
 		if w.demand == nil || offset > w.demand.offset {
 			w.demand = &sample{now, offset}

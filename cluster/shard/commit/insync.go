@@ -1,6 +1,9 @@
 package commit
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // Requirement is the in-sync set that the cluster state machine has chosen, without this node.
 type Requirement struct {
@@ -25,6 +28,7 @@ type inSyncSet struct {
 	required Requirement
 	exposed  int64  // offset that a new member needs even if it exceeds acked: inherited, committed alone, or committed in async mode
 	reported Report // the last result of State.Report
+	marker   int64  // see SetMarker
 
 	// The other fields apply to strict mode only.
 	minCopies  int
@@ -145,7 +149,7 @@ func (s *State) advanceSet() (report bool) {
 		return report
 	}
 	// A write for the AOF alone raises the total at an unchanged offset.
-	if all := s.appliedByAll(); z.holding && all >= max(z.acked, 0) {
+	if all := s.ackedByAll(); z.holding && all >= max(z.acked, 0) {
 		z.acked, z.replicated = all, s.journal.TotalAt(all)
 	}
 	return report || z.reported.Caught != s.caught()
@@ -156,7 +160,7 @@ func (s *State) caught() uint64 { return s.membersAt(max(s.set.exposed, s.set.ac
 // membersAt returns a bit for each member that has acknowledged offset.
 func (s *State) membersAt(offset int64) (bits uint64) {
 	for i, m := range s.set.required.Members {
-		if s.appliedBy(m) >= offset {
+		if s.ackedBy(m) >= offset {
 			bits |= 1 << i
 		}
 	}
@@ -168,22 +172,39 @@ func (s *State) membersBehind(offset int64) uint64 {
 	return ^s.membersAt(offset) & (1<<len(s.set.required.Members) - 1)
 }
 
-// appliedByAll returns the offset that every member has acknowledged on an open connection, or -1.
-func (s *State) appliedByAll() int64 {
+// ackedByAll returns the offset that every member has acknowledged on an open connection, or -1.
+func (s *State) ackedByAll() int64 {
 	all := s.journal.Offset()
 	for _, m := range s.set.required.Members {
-		all = min(all, s.appliedBy(m))
+		all = min(all, s.ackedBy(m))
 	}
 	return all
 }
 
-// appliedBy returns the offset that m has acknowledged on an open connection, or -1.
-func (s *State) appliedBy(m Member) int64 {
-	applied := int64(-1)
+// ackedBy returns the offset that m has acknowledged on an open connection, or -1.
+func (s *State) ackedBy(m Member) int64 {
+	acked := int64(-1)
 	for i := range s.replicas {
-		if r := &s.replicas[i]; r.Member == m {
-			applied = max(applied, r.Applied)
+		r := &s.replicas[i]
+		if r.Member != m {
+			continue
+		}
+		acked = max(acked, r.Applied)
+		if r.Applied >= s.set.marker {
+			acked = max(acked, r.Promised)
 		}
 	}
-	return applied
+	return acked
+}
+
+// SetMarker records an offset after which the journal has no marker. A replica's promise counts only once it has applied that offset,
+// because elections rank its copy by the last marker that it has applied.
+func (s *State) SetMarker(offset int64) { s.set.marker = offset }
+
+// Mark calls appendMarker, which returns the offset after the marker, and passes that to State.SetMarker.
+func (t *Tracker) Mark(appendMarker func() int64) int64 {
+	t.update(func(s *State) { s.SetMarker(math.MaxInt64) })
+	offset := appendMarker()
+	t.update(func(s *State) { s.SetMarker(offset) })
+	return offset
 }

@@ -65,7 +65,7 @@ func (s *State) advancingMembers(now time.Duration) (bits uint64) {
 	next := make(map[Member]memberProgress, len(required.Members))
 	for i, m := range required.Members {
 		p, known := d.members[m]
-		acked, received := s.appliedBy(m), s.receivedBy(m)
+		acked, received := s.ackedBy(m), s.receivedBy(m)
 		if known && (acked > p.acked || received > p.received && d.lacksOldestWrite(p)) {
 			p.advancingUntil = now + required.AckTimeout
 		}

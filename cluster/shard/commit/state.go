@@ -35,6 +35,8 @@ type Replica struct {
 	Syncing bool   // its full sync is incomplete, so it has no position, not even offset 0
 	// Received is the offset that the replica has read from its link, which may be inside a command. It is 0 unless reported.
 	Received int64
+	// Promised is the offset that the replica will apply before it serves as the primary. It counts for commits, but not for Applied.
+	Promised int64
 }
 
 // Disk is the progress of the local AOF.
@@ -83,6 +85,7 @@ func NewState(j Journal) *State {
 func (s *State) Lead(barrier func() int64) {
 	s.following = false
 	s.set.exposed, s.set.reported.Caught = s.journal.Offset(), 0
+	s.SetMarker(s.journal.Offset())
 	if barrier != nil {
 		s.floor = floor{}
 		s.set.begin()

@@ -113,6 +113,25 @@ func TestRepliesWaitForTheSlowestMemberAndTheDisk(t *testing.T) {
 	release(t, s, 35)
 }
 
+func TestPromiseCommitsOnceTheReplicaHasAppliedTheLastMarker(t *testing.T) {
+	s, j := strictPrimary(memberA)
+	j.offset.Store(50)
+	s.SetReplica(Replica{Member: memberA, Applied: 8, Promised: 20})
+	release(t, s, 8) // the inherited stream may have a marker
+	s.SetReplica(Replica{Member: memberA, Applied: 9, Promised: 20})
+	release(t, s, 20)
+	for _, level := range []Level{Applied, CaughtUp} {
+		_, ended := s.Check(Goal{Level: level, Offset: 20, Replicas: 1})
+		require.False(t, ended, "level %d", level)
+	}
+
+	s.SetMarker(30)
+	s.SetReplica(Replica{Member: memberA, Applied: 9, Promised: 50})
+	release(t, s, NoWait)
+	s.SetReplica(Replica{Member: memberA, Applied: 30, Promised: 50})
+	release(t, s, 50)
+}
+
 func TestDemotedPrimaryHoldsRepliesUntilEndHold(t *testing.T) {
 	s, j := strictPrimary(memberA)
 	require.EqualValues(t, 10, s.Least())

@@ -1,7 +1,7 @@
 // Package progress decides what a replica is: absent, syncing, catching up or current, and how far it has applied and synced the
 // stream. It has no lock, clock or I/O. The primary keeps a State for each connection, and the replica keeps a Link. The primary
 // tells the replica when it is current, so both ends report the same Phase.
-// The package does not choose the in-sync set, which needs a quorum.
+// An Intake lets a replica acknowledge what it has only received. The package does not choose the in-sync set, which needs a quorum.
 package progress
 
 // Phase is how close a replica is to its primary. A connection only moves to later phases, and ends in Absent.
@@ -49,6 +49,7 @@ type State struct {
 	Applied  int64 // the acknowledged offset
 	Durable  int64 // the offset that the replica's files would bring back
 	Received int64 // the offset that the replica has read, if it reports that
+	Promised int64 // the highest Intake.Promised that it has reported
 	HeardAt  int64
 	Diverged bool // according to the last acknowledgement
 
@@ -109,8 +110,10 @@ func (s *State) Ack(applied, durable int64, diverged bool, now int64) {
 	s.acked = true
 }
 
-// Receipt records how far the replica has read the stream.
-func (s *State) Receipt(received int64) { s.Received = max(s.Received, received) }
+// Receipt records how far the replica has read the stream, and how much of that it has promised to apply.
+func (s *State) Receipt(received, promised int64) {
+	s.Received, s.Promised = max(s.Received, received), max(s.Promised, promised)
+}
 
 // Loaded records that the replica has a whole copy, from a full sync or from an earlier connection. The stream ends at end.
 func (s *State) Loaded(end int64) {

@@ -88,7 +88,7 @@ func (c *Mode) localReport() core.Local {
 			Second: st.Second, Keys: c.Store.TotalKeys(), Floor: c.Commits.Floor(c.Repl.Stream.LastWrite()), Silent: core.Mono(c.StalledFor()),
 			Loading: st.Loading, LinkUp: st.LinkUp, Synced: st.Synced, Diverged: st.Diverged, FullSync: st.Syncing || st.Reverted || c.Repl.Flushed(),
 		}
-		l.UnmarkedFiles, l.Attached, l.Handshaking = c.Markers.UnmarkedFiles(), st.Attached, st.Handshaking
+		l.UnmarkedFiles, l.Attached, l.Handshaking, l.Promised = c.Markers.UnmarkedFiles(), st.Attached, st.Handshaking, st.Promised
 		l.Cache = c.Markers.RunsAsCache()
 		if l.Cache {
 			l.FilesEnd = c.Markers.CacheFilesEnd(l.Marker)
