@@ -45,6 +45,8 @@ func (m *manualCommit) Need() int64 {
 func (*manualCommit) Least() int64      { return math.MinInt64 }
 func (m *manualCommit) Released() int64 { return m.released.Load() }
 
+func (*manualCommit) Congested(int64, int64, bool) func(func()) { return nil }
+
 func (m *manualCommit) RoundEnded(l *server.Loop) bool {
 	if m.unwritten.Load() != 0 {
 		l.HoldWriteReplies(m, m.Need())
