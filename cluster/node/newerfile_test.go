@@ -31,8 +31,8 @@ func requireKeys(t *testing.T, p *child, keys ...string) {
 	}
 }
 
-// backUp overwrites the RDB file with a snapshot from a full sync, as redis-cli --rdb does.
-func backUp(t *testing.T, p *child, dir string) {
+// backUp overwrites the RDB file with a snapshot from a full sync, as redis-cli --rdb does. It returns the node's record from before that.
+func backUp(t *testing.T, p *child, dir string) (record string) {
 	c := p.dial()
 	c.send("SYNC")
 	var size int
@@ -48,8 +48,12 @@ func backUp(t *testing.T, p *child, dir string) {
 	require.NoError(t, err)
 	require.NoError(t, c.Close())
 	p.AwaitInfo("rdb_bgsave_in_progress", "0")
+	p.AwaitInfo("connected_slaves", "0")
+	p.Must("SAVE") // the full sync may have replaced the RDB file, so let the record settle
+	record = p.ReadFile("appendonly.aof.resume")
 	snapshot = append(snapshot, 0) // the node may have saved the same bytes
 	require.NoError(t, os.Rename(write(t, dir, "backup", string(snapshot)), filepath.Join(dir, "dump.rdb")))
+	return record
 }
 
 func TestSnapshotOfARunWithoutAnAOFWins(t *testing.T) {
@@ -156,8 +160,7 @@ func TestAOFWinsOverASnapshotThatIsNotNewer(t *testing.T) {
 			p.Shutdown("NOSAVE")
 		},
 		"a backup job before a crash": func(t *testing.T, dir string, p *child) {
-			record := p.ReadFile("appendonly.aof.resume")
-			backUp(t, p, dir)
+			record := backUp(t, p, dir)
 			p.Await("the node notices the file", func() bool { return p.ReadFile("appendonly.aof.resume") != record })
 			p.Kill()
 		},
