@@ -180,7 +180,8 @@ func (d *Dir) ReplaceRDB(replace func() error) error {
 	if t.replacing > 0 {
 		return err
 	}
-	if next.Fingerprint = d.rdbFingerprint(v); next.Fingerprint != before {
+	next.Fingerprint = d.rdbFingerprint(v)
+	if next.Fingerprint != before {
 		_ = d.fs.SyncDir(v.path(".")) // the record must not reach the disk before the rename; the caller syncs again and reports errors
 		old = []knownSnapshot{next}
 	}
