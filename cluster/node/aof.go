@@ -125,11 +125,12 @@ func (n *node) startAOF(v *config.Values) error {
 			return err
 		}
 	}
-	n.commitFollows(v)
+	n.commitFollows(n.cfg.Now()) // openAOF may have given the AOF up
 	return nil
 }
 
 func lockAOF(lock *aof.Lock, v *config.Values, log *logging.Log) error {
+	defer lock.Sign(listenAddresses(v))
 	return lock.AcquireOrWarn(v.Dir, v.AppendDirname, v.AppendFilename, func(why error) {
 		advice := cmp.Or(remedy.Unwritable(v.Dir), "If another user owns the lock file, delete it and restart")
 		log.Warning("The append only file is not locked against a second server: %v. %s", why, advice)
@@ -149,6 +150,7 @@ func (n *node) switchAOF(v *config.Values) error {
 	}
 	if !v.AppendOnly {
 		n.aof.Disable()
+		n.files.DisownAOF()
 		n.aofLock.Release()
 		n.changed.Notify()
 		return nil

@@ -133,6 +133,11 @@ func (n *node) watchPersistence() {
 	c := n.cfg
 	config.Watch(c, stopsWritesOnSaveError, func(bool) { n.refreshGates() })
 	config.WatchTransition(c, func(v *config.Values) bool { return v.AppendOnly }, func(_, v *config.Values) error { return n.switchAOF(v) })
+	config.Watch(c, func(v *config.Values) string { return v.DBFilename }, func(string) {
+		if _, on := n.aof.Fsynced(); on && !n.aof.Waiting() {
+			n.files.OwnAOF() // the next start may have either name
+		}
+	})
 	config.WatchTransition(c, func(v *config.Values) config.AppendFsync { return v.AppendFsync },
 		func(_, v *config.Values) error { return n.fsyncChanged(v) })
 	config.Watch(c, func(v *config.Values) bool { return v.AOFDisableAutoGC }, func(keep bool) {

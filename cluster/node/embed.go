@@ -13,7 +13,7 @@ import (
 // Options configure an embedded node. The zero value is a throwaway node on a free loopback port.
 type Options struct {
 	// Dir is the data directory, which is created if necessary. If it is empty, the node uses a temporary
-	// directory without save points and removes it when it stops.
+	// directory without save points or an AOF, and removes it when it stops.
 	Dir string
 	// Config holds directives in redis.conf syntax. Relative paths are resolved against Dir.
 	Config string

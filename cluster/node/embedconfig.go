@@ -100,7 +100,7 @@ func embeddedConfig(text string, dir dataDir, clustered bool) (*config.Config, e
 	cfg, err := config.Parse(text, dir.path, func(v *config.Values) {
 		v.Bind, v.Port = []string{"127.0.0.1"}, autoPort
 		if dir.temporary {
-			v.Save = nil
+			v.Save, v.AppendOnly, v.Explicit.AppendOnly = nil, false, true
 		}
 		if clustered {
 			v.ClusterEnabled, v.Databases = true, 1

@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"errors"
 	"os"
 
 	"go.uber.org/zap"
@@ -19,6 +20,7 @@ func fileSettings(v *config.Values) datadir.Settings {
 		Dir: v.Dir, DBFilename: v.DBFilename, AppendDirname: v.AppendDirname, AppendFilename: v.AppendFilename,
 		StateFile: v.Path(v.ClusterConfigFile), Cluster: v.ClusterEnabled, AppendOnly: v.AppendOnly,
 		FsyncAlways: v.AppendFsync == config.FsyncAlways, NoFsyncOnRewrite: v.NoAppendfsyncOnRewrite, SavePoints: len(v.Save) > 0,
+		DefaultAOF: !v.Explicit.AppendOnly,
 	}
 }
 
@@ -77,7 +79,12 @@ func (n *node) resumeFromAOF(v *config.Values, at *rdb.Replication, replayed, re
 
 // openAOF starts the AOF. On a full disk the node refuses writes until there is space.
 func (n *node) openAOF() error {
-	if err := n.files.OpenAOF(n.loadCtx); err != nil || n.files.Full() == nil {
+	err := n.files.OpenAOF(n.loadCtx)
+	if errors.Is(err, datadir.ErrNoDefaultAOF) {
+		n.giveUpAOF(err)
+		return nil
+	}
+	if err != nil || n.files.Full() == nil {
 		return err
 	}
 	n.refreshGates()

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var withAOF = []string{"--appendonly", "yes"}
+var withAOF, withoutAOF = []string{"--appendonly", "yes"}, []string{"--appendonly", "no"}
 
 // runOnce starts a server in dir, sets a key unless it is "", and stops with a final save.
 func runOnce(t *testing.T, dir, key string, args ...string) {
@@ -59,9 +59,9 @@ func backUp(t *testing.T, p *child, dir string) (record string) {
 func TestSnapshotOfARunWithoutAnAOFWins(t *testing.T) {
 	t.Parallel()
 	for name, runWithout := range map[string]func(t *testing.T, dir string){
-		"clean stop": func(t *testing.T, dir string) { runOnce(t, dir, "late") },
+		"clean stop": func(t *testing.T, dir string) { runOnce(t, dir, "late", withoutAOF...) },
 		"crash": func(t *testing.T, dir string) {
-			p := launch(t, dir)
+			p := launch(t, dir, withoutAOF...)
 			p.Must("SET", "late", "1")
 			p.Must("SAVE")
 			p.Kill()
@@ -74,13 +74,13 @@ func TestSnapshotOfARunWithoutAnAOFWins(t *testing.T) {
 			p.Kill()
 		},
 		"an idle run follows": func(t *testing.T, dir string) {
-			runOnce(t, dir, "late")
-			runOnce(t, dir, "")
+			runOnce(t, dir, "late", withoutAOF...)
+			runOnce(t, dir, "", withoutAOF...)
 		},
 		"a release that keeps no record": func(t *testing.T, dir string) {
 			record, err := os.ReadFile(filepath.Join(dir, "appendonly.aof.resume"))
 			require.NoError(t, err)
-			runOnce(t, dir, "late")
+			runOnce(t, dir, "late", withoutAOF...)
 			write(t, dir, "appendonly.aof.resume", string(record))
 		},
 	} {
@@ -125,21 +125,21 @@ func TestAOFWinsOverASnapshotThatIsNotNewer(t *testing.T) {
 		"a crash": func(_ *testing.T, _ string, p *child) { p.Kill() },
 		"a start without the configuration": func(t *testing.T, dir string, p *child) {
 			p.Kill()
-			runOnce(t, dir, "")
+			runOnce(t, dir, "", withoutAOF...)
 		},
 		"a save under another name": func(_ *testing.T, _ string, p *child) {
 			p.Must("CONFIG", "SET", "dbfilename", "backup.rdb")
 			p.Shutdown("SAVE")
 		},
 		"a second server without an AOF": func(t *testing.T, dir string, p *child) {
-			second := launch(t, dir)
+			second := launch(t, dir, withoutAOF...)
 			p.Shutdown("NOSAVE")
 			second.Must("SET", "foreign", "1")
 			second.Shutdown("SAVE")
 		},
 		"a second server that started first": func(t *testing.T, dir string, p *child) {
 			p.Kill()
-			second := launch(t, dir)
+			second := launch(t, dir, withoutAOF...)
 			runOnce(t, dir, "late", withAOF...)
 			second.Must("SET", "foreign", "1")
 			second.Shutdown("SAVE")

@@ -99,6 +99,7 @@ type node struct {
 	noChecksum   atomic.Bool
 	loadPatience time.Duration                   // loadingPatience, unless a test changes it before Start
 	departure    atomic.Pointer[shard.Departure] // set by a clean shutdown, stored by release
+	noAOF        atomic.Pointer[health.Finding]  // set by giveUpAOF
 	files        datadir.Dir
 	aofLock      aof.Lock
 	commitMu     sync.Mutex // serializes commitFollows
@@ -134,8 +135,11 @@ func newNode(cfg *config.Config, log *logging.Log) (_ *node, err error) {
 		if savedShared, err = clustermode.LoadSharedState(cfg, log, reservedFiles); err != nil {
 			return nil, err
 		}
-		v = cfg.Now()
 	}
+	if err := deriveDefaults(cfg, log); err != nil {
+		return nil, err
+	}
+	v = cfg.Now()
 	n.mode, n.strict = standalone{}, host.IsStrict(v)
 	n.begin(cfg, log)
 	defer func() {
@@ -143,10 +147,8 @@ func newNode(cfg *config.Config, log *logging.Log) (_ *node, err error) {
 			n.release()
 		}
 	}()
-	if v.AppendOnly {
-		if err := lockAOF(&n.aofLock, v, n.log); err != nil {
-			return nil, err
-		}
+	if err := n.lockAOFAtStart(); err != nil {
+		return nil, err
 	}
 	if err := n.tls.Load(v); err != nil {
 		return nil, fmt.Errorf("Failed to configure TLS: %w", err)
@@ -178,9 +180,10 @@ func newNode(cfg *config.Config, log *logging.Log) (_ *node, err error) {
 	n.commits = n.repl.Commits()
 	n.diskHealth = n.newDiskMonitor()
 	n.buildPersistence()
-	if err := n.files.ChooseFiles(); err != nil {
+	if err := n.chooseFiles(); err != nil {
 		return nil, err
 	}
+	v = cfg.Now() // the AOF may have been given up
 	n.boot = n.files.Inspect(shard.Config{Cluster: v.ClusterEnabled, Strict: n.strict, ReadOnly: v.ReplicaReadOnly})
 	n.markers.Init(n.boot.Files, v.AppendOnly)
 	n.shard = host.NewShardDriver(n.boot, n.log, &n.changed)
@@ -226,7 +229,7 @@ func newNode(cfg *config.Config, log *logging.Log) (_ *node, err error) {
 		return nil, err
 	}
 	n.loadACL = parts.LoadACL // only for ACL LOAD: Attach has applied the shared users to the first load
-	n.reportFindings(append(parts.Findings, n.search.Findings, n.diskWatch.findings, n.diskHealth.Findings)...)
+	n.reportFindings(append(parts.Findings, n.search.Findings, n.diskWatch.findings, n.noAOFFindings, n.diskHealth.Findings)...)
 	n.reportFindings(func() []health.Finding { return damageFindings(n.shard.State()) })
 	n.registerInfo()
 	n.bindConfig()
@@ -391,6 +394,9 @@ func (n *node) Start() error {
 	n.log.Notice("Server initialized")
 	if err := n.aof.Bad(); err != nil && !n.canReplace(err) {
 		return fmt.Errorf("*** FATAL AOF MANIFEST FILE ERROR *** %w", err)
+	}
+	if !n.files.HasData() { // nothing is loaded, so clients wait for the first AOF however slow the disk is
+		n.disp.SetAdmission(dispatchAdmission(n.shard.State().Admission, math.MaxInt64))
 	}
 	n.shard.Enforce(n.admit)
 	n.search.Start()

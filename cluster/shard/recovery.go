@@ -32,6 +32,12 @@ type Files struct {
 	Stamp, Fingerprint string
 }
 
+// describes reports whether the departure is about the kind of file that the start loads. The start that creates an AOF loads the
+// RDB file.
+func (d *Departure) describes(now Files) bool {
+	return d.AppendOnly == now.AppendOnly || now.AppendOnly && !now.HasAOF
+}
+
 // Recovery is what the last shutdown proves about the data files. The zero value describes a crash.
 type Recovery struct {
 	Complete     bool   // core.Boot.DataComplete
@@ -52,7 +58,7 @@ func Recover(cfg Config, last Record, now Files) Recovery {
 		r.Complete = last.Proof != "" && last.Proof == now.Stamp
 	}
 	switch d := last.Departure; {
-	case !cfg.Cluster || d == nil || now.Fingerprint == "" || d.AppendOnly != now.AppendOnly:
+	case !cfg.Cluster || d == nil || now.Fingerprint == "" || !d.describes(now):
 	case d.Fingerprint != now.Fingerprint:
 		return Recovery{Replaced: true, RestoredFrom: d.Led}
 	default:

@@ -27,6 +27,8 @@ func TestRecover(t *testing.T) {
 		{"files were added to a node without any", clustered, Record{"", &Departure{Led: 3}}, rdb, Recovery{Replaced: true, RestoredFrom: 3}},
 		{"files were deleted", clustered, Record{"s", led}, Files{}, Recovery{}},
 		{"appendonly was switched", clustered, Record{"s", led}, aof, Recovery{}},
+		{"the first AOF is yet to be written", clustered, Record{"s", led}, Files{AppendOnly: true, Stamp: "s", Fingerprint: "f"},
+			Recovery{Complete: true, LedIn: 3, Unchanged: 2, Offset: 9}},
 		{"standalone", standalone, Record{"t", led}, aof, Recovery{Complete: true}},
 		{"always, strict", strict, Record{Proof: ProofAlways}, aof, Recovery{Complete: true}},
 		{"always, async", clustered, Record{Proof: ProofAlways}, aof, Recovery{}},

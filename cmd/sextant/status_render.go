@@ -32,6 +32,7 @@ func renderStatus(s *members.ClusterStatus) string {
 	renderNodes(&b, s.Nodes)
 	q := s.Tolerance.Quorum
 	fmt.Fprintf(&b, "\nQuorum: %d of %d votes are up, %d needed\n", q.Live, q.Total, q.Needed)
+	renderGuarantees(&b, s.Guarantees)
 	if a := s.Archive; a != nil {
 		fmt.Fprintf(&b, "Archive: %s is %.1f s behind; clock skew %d ms\n", printable(a.ID), float64(a.LagMs)/1000, a.ClockSkewMs)
 	}
@@ -85,6 +86,29 @@ func usageCells(u *members.Usage) string {
 		lag = byteSize(*u.LagBytes)
 	}
 	return fmt.Sprintf("%s\t%d\t%s\t%d\t%s", printable(u.Version), u.Keys, memory, u.OpsPerSec, lag)
+}
+
+// renderGuarantees prints one line for all shards that have the same guarantee.
+func renderGuarantees(w io.Writer, guarantees []members.Guarantee) {
+	var texts []string
+	shards := map[string][]string{}
+	for _, g := range guarantees {
+		text := g.String()
+		if shards[text] == nil {
+			texts = append(texts, text)
+		}
+		shards[text] = append(shards[text], strconv.Itoa(g.Shard))
+	}
+	for _, text := range texts {
+		switch numbers := shards[text]; {
+		case len(texts) == 1:
+			fmt.Fprintf(w, "Guarantee: %s\n", text)
+		case len(numbers) == 1:
+			fmt.Fprintf(w, "Guarantee of shard %s: %s\n", numbers[0], text)
+		default:
+			fmt.Fprintf(w, "Guarantee of shards %s: %s\n", strings.Join(numbers, ", "), text)
+		}
+	}
 }
 
 func renderMigrations(w io.Writer, migrations []session.MigrationStatus) {

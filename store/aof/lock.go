@@ -39,6 +39,24 @@ func (l *Lock) AcquireOrWarn(dir, dirName, fileName string, warn func(error)) er
 	return nil
 }
 
+// Sign stores a description of this process in the lock file, if it holds the lock.
+func (l *Lock) Sign(holder string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.file == nil {
+		return
+	}
+	if _, err := l.file.WriteAt([]byte(holder), 0); err == nil { // overwriting needs no space on a full disk
+		_ = l.file.Truncate(int64(len(holder)))
+	}
+}
+
+// LockedBy reports whether a server that has signed with holder holds the lock.
+func LockedBy(dir, dirName, fileName, holder string) bool {
+	text, err := os.ReadFile(lockPath(dir, dirName, fileName))
+	return err == nil && string(text) == holder && Locked(dir, dirName, fileName)
+}
+
 func lockPath(dir, dirName, fileName string) string {
 	return filepath.Join(dir, "."+dirName+"."+fileName+".lock")
 }

@@ -14,6 +14,8 @@ const maxNamed = 3
 
 // consequences end the summary for the settings whose difference does harm that their name does not suggest.
 var consequences = map[string]string{
+	"appendonly":                ". A node without an AOF loses its recent writes in a crash",
+	"cluster-consistency":       ". A shard can lose acknowledged writes in a failover while its primary is async",
 	"maxmemory-cache-databases": ". After a failover or a slot move, a node may evict keys that were protected, or refuse writes",
 	"value-compression": ". A replica without it can need three times the memory of its primary, " +
 		"and once promoted evicts most of its keys or refuses writes",

@@ -31,8 +31,9 @@ type (
 // ClusterStatus describes a cluster at one moment.
 type ClusterStatus struct {
 	Time       time.Time                 `json:"time"`
-	State      string                    `json:"state"` // "healthy", "degraded" (all slots are served) or "down" (some refuse reads or writes)
-	Nodes      []NodeStatus              `json:"nodes"` // by shard, each primary before its replicas
+	State      string                    `json:"state"`      // "healthy", "degraded" (all slots are served) or "down" (some refuse reads or writes)
+	Nodes      []NodeStatus              `json:"nodes"`      // by shard, each primary before its replicas
+	Guarantees []Guarantee               `json:"guarantees"` // by shard
 	Migrations []session.MigrationStatus `json:"migrations"`
 	Problems   []string                  `json:"problems"`
 	Warnings   []string                  `json:"warnings"`
@@ -92,8 +93,9 @@ func (m *Monitor) Status(ctx context.Context) (_ *ClusterStatus, err error) {
 	}
 	m.last = o
 	verdict, report := o.Assess()
+	nodes := listNodes(o, verdict)
 	return &ClusterStatus{
-		Time: time.Now(), State: string(verdict.State), Nodes: listNodes(o, verdict), Migrations: readMigrations(ctx, &m.session, o),
+		Time: time.Now(), State: string(verdict.State), Nodes: nodes, Guarantees: listGuarantees(nodes, o.Vitals), Migrations: readMigrations(ctx, &m.session, o),
 		Problems: report.Problems, Warnings: report.Warnings, Advice: report.Advice, Tolerance: verdict.Tolerance, Findings: verdict.Findings,
 		Archive: verdict.Archive, Standby: verdict.Standby,
 	}, nil

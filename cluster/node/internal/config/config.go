@@ -164,16 +164,16 @@ func (c *Config) Get(patterns [][]byte) []admin.Param {
 
 // Set implements admin.Config.
 func (c *Config) Set(params []admin.Param, loading, local bool) resp.Error {
-	return c.set(params, loading, local, checkCaches)
+	return c.set(params, loading, local, setting{}, checkCaches)
 }
 
 // SetShared is Set for values that the cluster has already accepted. They may conflict with this node's own; see EvictionScope.
 func SetShared(c *Config, params []admin.Param, loading bool) resp.Error {
-	return c.set(params, loading, false, func([]assignment) (string, error) { return "", nil })
+	return c.set(params, loading, false, setting{shared: true}, func([]assignment) (string, error) { return "", nil })
 }
 
 // set changes the values unless check, which sees all of them, returns an error and the directive at fault.
-func (c *Config) set(params []admin.Param, loading, local bool, check func([]assignment) (string, error)) resp.Error {
+func (c *Config) set(params []admin.Param, loading, local bool, in setting, check func([]assignment) (string, error)) resp.Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	old := c.Now()
@@ -199,16 +199,18 @@ func (c *Config) set(params []admin.Param, loading, local bool, check func([]ass
 	}
 	assignments := make([]assignment, len(chosen))
 	before := old
+	in.cwd = old.Dir
 	for i, d := range chosen {
 		words := []string{params[i].Value}
 		if d.flags&multi != 0 {
 			words = splitValue(params[i].Value)
 		}
 		after := *before
-		if err := d.set(&after, words, setting{cwd: old.Dir}); err != nil {
+		if err := d.set(&after, words, in); err != nil {
 			return resp.ErrConfigSet(strings.ToLower(params[i].Name), err.Error())
 		}
 		after.Hz = min(max(after.Hz, 1), 500)
+		deriveReplicaReads(&after)
 		assignments[i], before = assignment{d, before, &after}, &after
 	}
 	if name, err := check(assignments); err != nil {

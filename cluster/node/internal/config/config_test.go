@@ -389,6 +389,7 @@ func TestValuesSurviveTextRoundTrips(t *testing.T) {
 			words = splitValue(words[0])
 		}
 		require.NoError(t, d.set(&v, words, setting{}), d.name)
+		v.Explicit = Explicit{}
 		require.Equal(t, *c.Now(), v, d.name)
 	}
 	require.NotEmpty(t, c.Describe())

@@ -32,6 +32,8 @@ type directive struct {
 	// force appends them even if the file does not mention the directive. If lines is nil,
 	// the result of get is written when it differs from the default.
 	lines func(*Values) (lines []string, force bool)
+	// explicit is nil unless the default depends on other directives; see derived.
+	explicit func(*Values) *bool
 }
 
 // directiveFlags say how a directive may be changed and shown.
@@ -55,6 +57,7 @@ const (
 type setting struct {
 	cwd     string     // relative paths are relative to it
 	reading *fileState // not nil while configuration files are read, nil in CONFIG SET
+	shared  bool       // the value comes from SetShared
 }
 
 // fileState is the parser state carried between lines.

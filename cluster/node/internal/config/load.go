@@ -74,6 +74,7 @@ func (c *Config) load(text, cwd string, o LoadOptions) (*Config, error) {
 	if err := c.parse(&v, text, setting{cwd: cwd, reading: &fileState{}}); err != nil {
 		return nil, err
 	}
+	DeriveDefaults(&v, false)
 	if err := o.apply(c, &v); err != nil {
 		return nil, err
 	}

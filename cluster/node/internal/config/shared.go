@@ -43,10 +43,10 @@ func (c *Config) Shared(name string) (canonical string, ok bool) {
 	return d.name, true
 }
 
-// Value returns a directive's value in a form that CONFIG SET restores, or "" for an unknown name.
+// Value returns a directive's value in a form that SetShared restores. It returns "" for an unknown name, and for a derived default.
 func (c *Config) Value(name string) string {
 	d, v := c.byName[name], c.Now()
-	if d == nil {
+	if d == nil || d.explicit != nil && !*d.explicit(v) {
 		return ""
 	}
 	value := d.get(v)

@@ -25,7 +25,7 @@ func TestSharedValuesCanBeSetAgain(t *testing.T) {
 	for _, d := range c.table {
 		if name, shared := c.Shared(d.name); shared {
 			scratch := c.Scratch()
-			require.Empty(t, scratch.Set([]admin.Param{{Name: name, Value: c.Value(name)}}, false, false), name)
+			require.Empty(t, SetShared(scratch, []admin.Param{{Name: name, Value: c.Value(name)}}, false), name)
 			require.Equal(t, c.Value(name), scratch.Value(name))
 		}
 	}

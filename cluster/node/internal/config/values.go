@@ -12,6 +12,8 @@ import (
 
 // Values is an immutable snapshot of the configuration, with one field per directive.
 type Values struct {
+	Explicit Explicit
+
 	// Clients
 
 	Bind                    []string

@@ -28,7 +28,7 @@ func serverFiles(c *config.Config, v *config.Values) []string {
 	add(v.DBFilename, "", ".complete", ".graphs/*", ".replaced*/*/*")
 	add("temp-", "*[0-9].rdb")
 	add(v.AppendFilename, "", ".resume")
-	add(filepath.Join(v.AppendDirname, v.AppendFilename), "", ".manifest", ".*.rdb", ".*.aof")
+	add(filepath.Join(v.AppendDirname, v.AppendFilename), "", ".manifest", ".*.rdb", ".*.aof", "@*.owner")
 	add(filepath.Join(v.AppendDirname, "temp-"), "*")
 	add("."+v.AppendDirname+"."+v.AppendFilename, ".lock")
 	add(v.ClusterConfigFile, "", ".new", ".keys", ".shutdown", ".exports", ".shared", ".lastbackup")

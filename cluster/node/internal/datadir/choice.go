@@ -11,6 +11,7 @@ const (
 	chooseAOF choice = iota
 	chooseRDB        // and set the AOF aside
 	chooseNeither
+	chooseNoAOF // load the RDB file, and leave the AOF alone
 )
 
 // knownSnapshot is an RDB file that a server has saved or accepted beside the AOF.
@@ -44,10 +45,31 @@ type bothFiles struct {
 	record      snapshotRecord
 	stamp       string // of the AOF; "" if there is none
 	fingerprint string // of the RDB file; "" if there is none
-	// savedLast means that a server without an AOF has saved the RDB file at its shutdown, after the last write to the AOF.
+	rdbIsLater  bool   // by the modification times, which a copy may have changed
+	// savedLast means that the RDB file is later, and that a server without an AOF has saved it at its shutdown.
 	savedLast bool
 	// shared means that a server with another AOF in this directory has saved the RDB file.
 	shared bool
+}
+
+// unownedAOF is what a start knows about an AOF that lacks this server's owner file.
+type unownedAOF struct {
+	bothFiles
+	// neighbors means that another server seems to use the directory, so the AOF may be that server's.
+	neighbors bool
+}
+
+// choose is for a server whose AOF is only a default. Such a server has ignored that AOF so far, so it needs evidence to use it.
+func (f unownedAOF) choose() choice {
+	switch {
+	case f.neighbors:
+		return chooseNoAOF
+	case len(f.record.Snapshots) > 0:
+		return f.bothFiles.choose()
+	case f.rdbIsLater:
+		return chooseRDB
+	}
+	return chooseNoAOF
 }
 
 func (f bothFiles) choose() choice {

@@ -228,7 +228,9 @@ func (s *server) read(root, name string) generation {
 func (s *server) dataFiles() generation {
 	v := s.settings()
 	if v.AppendOnly {
-		return s.read(v.Dir, v.AppendDirname)
+		files := s.read(v.Dir, v.AppendDirname)
+		maps.DeleteFunc(files, func(name, _ string) bool { return strings.HasSuffix(name, ownerSuffix) })
+		return files
 	}
 	return s.read(v.Dir, v.DBFilename)
 }
@@ -397,16 +399,40 @@ func rollback(t *testing.T, v Settings) (points []crashPoint) {
 	return points
 }
 
+// upgrade runs a server without an AOF, and then with one. It returns the crash points of the second run.
+func upgrade(t *testing.T, v Settings) (points []crashPoint) {
+	disk, p := newCrashDisk(), &promises{kept: []generation{{}}, exports: []string{""}}
+	state := new(topology.Log).Begin(1, []topology.Record{{Key: "self", Value: "id saves=1"}})
+	require.NoError(t, newFileSystem(disk).replaceDurably(v.StateFile, string(state)))
+	require.NoError(t, errors.Join(disk.Mkdir(v.Dir), disk.SyncDir("/")))
+	v.AppendOnly = false
+	s, _ := start(t, disk, v, p)
+	s.write()
+	s.save()
+	s.shutDown()
+	disk.before = func(op string) { points = append(points, crashPoint{op, disk.killedLocked(), *p}) }
+	v.AppendOnly = true
+	s, recovery := start(t, disk, v, p)
+	require.Equal(t, shard.Recovery{Complete: true, LedIn: 1}, recovery, "the start that creates the AOF follows a clean shutdown")
+	s.write()
+	s.save()
+	s.shutDown()
+	return points
+}
+
 func TestCrashAtEveryFileOperation(t *testing.T) {
 	for name, c := range map[string]struct {
 		Settings
 		run func(*testing.T, Settings) []crashPoint
 	}{
 		"standalone RDB": {Settings{}, lifecycle},
-		"standalone AOF": {Settings{AppendOnly: true}, lifecycle},
+		"standalone AOF": {Settings{AppendOnly: true, DefaultAOF: true}, lifecycle},
 		"cluster RDB":    {Settings{Cluster: true}, lifecycle},
 		"cluster AOF":    {Settings{Cluster: true, AppendOnly: true, FsyncAlways: true}, lifecycle},
 		"rollback":       {Settings{AppendOnly: true}, rollback},
+
+		"upgrade to the default AOF":  {Settings{Cluster: true, AppendOnly: true, DefaultAOF: true, SavePoints: true}, upgrade},
+		"rollback of the default AOF": {Settings{AppendOnly: true, DefaultAOF: true, SavePoints: true}, rollback},
 	} {
 		v := c.Settings
 		v.Dir, v.DBFilename, v.AppendDirname, v.AppendFilename, v.StateFile = "/data", "dump.rdb", "aof", "log", "/nodes.conf"

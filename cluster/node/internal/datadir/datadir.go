@@ -34,7 +34,12 @@ type Settings struct {
 	StateFile string // the path of cluster-config-file
 
 	Cluster, AppendOnly, FsyncAlways, NoFsyncOnRewrite, SavePoints bool
+
+	DefaultAOF bool // nobody has set appendonly
 }
+
+// MayForgoAOF reports whether the server runs without its AOF if it cannot write one. It then has its snapshots.
+func (v Settings) MayForgoAOF() bool { return v.DefaultAOF && v.SavePoints }
 
 func (v Settings) path(name string) string { return filepath.Join(v.Dir, name) }
 func (v Settings) rdbPath() string         { return v.path(v.DBFilename) }

@@ -24,6 +24,11 @@ func newFileSystem(base disk.FS) fileSystem {
 	return fileSystem{base}
 }
 
+// isReadOnly reports whether err means that this process may not write there.
+func isReadOnly(err error) bool {
+	return errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission)
+}
+
 // missing reports whether path is known not to exist.
 func (f fileSystem) missing(path string) bool {
 	_, err := f.Stat(path)
@@ -50,6 +55,14 @@ func (f fileSystem) writeUnsynced(path string, content []byte) error {
 	}
 	_, err = file.Write(content)
 	return cmp.Or(err, file.Close())
+}
+
+// createDurably creates an empty file, and syncs its directory.
+func (f fileSystem) createDurably(path string) error {
+	if err := f.writeUnsynced(path, nil); err != nil {
+		return err
+	}
+	return f.SyncDir(filepath.Dir(path))
 }
 
 // replaceDurably replaces a file atomically, or removes it if text is empty. The caller serializes calls for one path.

@@ -46,16 +46,26 @@ func (d *Dir) probeSpace(v Settings) error {
 }
 
 // OpenAOF is AOF.Open, except that a full disk only postpones writes. If Full then returns an error, run AwaitSpace.
+// It can return ErrNoDefaultAOF.
 func (d *Dir) OpenAOF(ctx context.Context) error {
+	v, loadedAOF := d.settings(), d.aof.Present()
+	if d.aofOnDisk(v) == nil && d.fs.Mkdir(v.path(v.AppendDirname)) == nil {
+		d.OwnAOF() // a crash must not leave a first base without an owner
+	}
 	err := d.aof.Open(ctx)
 	switch {
+	case err != nil && ctx.Err() == nil && v.MayForgoAOF() && (!loadedAOF || isReadOnly(err)):
+		if !loadedAOF {
+			d.DisownAOF()
+		}
+		return noDefaultAOF(err)
 	case IsFull(err):
 		d.aof.OpenLater()
 	case err != nil:
 		return err
 	default:
 		d.aofIsCurrent()
-		if err = d.probeSpace(d.settings()); err == nil {
+		if err = d.probeSpace(v); err == nil {
 			return nil
 		}
 	}

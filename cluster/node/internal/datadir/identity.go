@@ -73,7 +73,7 @@ func (d *Dir) stamp(v Settings) (stamp string, _ error) {
 	switch id, isAOF, err := d.identify(v); {
 	case isAOF:
 		stamp = id.sizes()
-	case v.AppendOnly: // the RDB file proves nothing about a missing AOF
+	case v.AppendOnly && d.aof.Present(): // it has no usable manifest
 	case err != nil:
 		return "", err
 	default:

@@ -2,15 +2,12 @@ package datadir
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 
 	"github.com/sextantdb/sextant/cluster/shard"
 	"github.com/sextantdb/sextant/cluster/topology"
@@ -30,8 +27,10 @@ type shutdownRecord struct {
 	proofDrops atomic.Uint64 // calls of dropProof; incremented under mu
 }
 
+const proofSuffix = ".complete"
+
 func recordPath(v Settings) string { return v.StateFile + ".shutdown" }
-func proofPath(v Settings) string  { return v.rdbPath() + ".complete" }
+func proofPath(v Settings) string  { return v.rdbPath() + proofSuffix }
 
 func recordDirs(v Settings) []string {
 	return slices.Compact([]string{filepath.Dir(proofPath(v)), filepath.Dir(recordPath(v))})
@@ -91,8 +90,7 @@ func (s *shutdownRecord) dropProof(v Settings) error {
 		r.Proof = ""
 		s.proofDrops.Add(1)
 	})
-	readOnly := errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission)
-	if readOnly && !v.Cluster && !v.AppendOnly { // only elections and the load of an AOF rely on the proof
+	if isReadOnly(err) && !v.Cluster && !v.AppendOnly { // only elections and the load of an AOF rely on the proof
 		return nil
 	}
 	return err

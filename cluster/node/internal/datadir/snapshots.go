@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/sextantdb/sextant/cluster/node/internal/diskspace"
 	"github.com/sextantdb/sextant/store/aof"
 	"github.com/sextantdb/sextant/store/disk"
 )
@@ -27,6 +29,7 @@ type snapshotTracker struct {
 }
 
 // ChooseFiles must run before Inspect. It sets the AOF aside if the RDB file has newer data, and fails if either may have.
+// After ErrNoDefaultAOF, call it again with the AOF turned off.
 func (d *Dir) ChooseFiles() error {
 	v := d.settings()
 	files := d.bothFiles(v)
@@ -34,18 +37,53 @@ func (d *Dir) ChooseFiles() error {
 		d.foundIdleAOF(v, files)
 		return nil
 	}
-	aofDir := v.path(v.AppendDirname)
-	switch files.choose() {
+	aofDir, chosen := v.path(v.AppendDirname), files.choose()
+	if v.DefaultAOF && d.aof.Present() && !slices.Contains(d.fs.owners(v), v.DBFilename) {
+		chosen = unownedAOF{files, d.hasNeighbors(v)}.choose()
+	}
+	if v.MayForgoAOF() && (chosen == chooseRDB || !d.aof.Present()) {
+		if err := d.checkRoomForAOF(v); err != nil {
+			return noDefaultAOF(err)
+		}
+	}
+	switch chosen {
 	case chooseNeither:
 		return fmt.Errorf("%s has been replaced since the last run with the AOF, so either of them may have the newer data. "+
 			"To load %[1]s, move %s away. To load the AOF, move %[1]s away", v.rdbPath(), aofDir)
+	case chooseNoAOF:
+		if len(d.aof.Paths()) == 0 {
+			aofDir = v.path(v.AppendFilename)
+		}
+		return noDefaultAOF(fmt.Errorf("%s holds the AOF of another server or an earlier run. If it has this server's data, start once with "+
+			"appendonly yes. Otherwise move it away, or give each server its own dir", aofDir))
 	case chooseRDB:
-		if err := d.setAOFAside(v, files); err != nil {
+		if err := d.setAOFAside(v, files); err != nil && v.MayForgoAOF() {
+			return noDefaultAOF(fmt.Errorf("the old one in %s cannot be set aside: %w", aofDir, err))
+		} else if err != nil {
 			return fmt.Errorf("%s has newer data than the AOF, which cannot be set aside: %w. Move %s away", v.rdbPath(), err, aofDir)
 		}
 		d.log.Warn("Loading {file}, because it was saved after the last write to the AOF. The old AOF is kept in {dir}; "+
 			"delete that directory when you no longer need it.", zap.String("file", v.rdbPath()), zap.String("dir", keptDir(v)))
 	case chooseAOF:
+	}
+	return nil
+}
+
+// hasNeighbors reports whether the directory has files of a server with another dbfilename.
+func (d *Dir) hasNeighbors(v Settings) bool {
+	entries, _ := d.fs.ReadDir(v.path(".")) // the load reports an unusable directory
+	return len(d.fs.owners(v)) > 0 || slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		name := strings.TrimSuffix(e.Name(), proofSuffix)
+		return filepath.Ext(name) == ".rdb" && name != v.DBFilename && !strings.HasPrefix(name, "temp-")
+	})
+}
+
+// checkRoomForAOF fails if a new AOF would take the space that the next save or rewrite needs.
+func (d *Dir) checkRoomForAOF(v Settings) error {
+	free, err := FreeBytes(v.path("."))
+	size, _ := d.fs.Size(v.rdbPath()) // there may be no file
+	if need := diskspace.NewAOFNeeds(size); err == nil && free < need {
+		return fmt.Errorf("it needs %.1f MB, but the disk has %.1f MB free", float64(need)/1e6, float64(free)/1e6)
 	}
 	return nil
 }
@@ -56,9 +94,13 @@ func (d *Dir) foundIdleAOF(v Settings, files bothFiles) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.idleAOF, t.sharesAOF = files.stamp, aof.Locked(v.Dir, v.AppendDirname, v.AppendFilename)
-	if !t.sharesAOF && files.choose() == chooseRDB {
+	if t.sharesAOF {
+		return
+	}
+	if files.choose() == chooseRDB {
 		d.recordSnapshots(v, knownSnapshot{files.fingerprint, files.stamp})
 	}
+	d.DisownAOF()
 }
 
 // setAOFAside leaves the files in place until the next base replaces them, so that a start after a crash makes the same choice.
@@ -84,8 +126,9 @@ func (d *Dir) bothFiles(v Settings) bothFiles {
 		return bothFiles{}
 	}
 	f := bothFiles{stamp: log.sizes(), fingerprint: d.rdbFingerprint(v), record: d.readResumeFile(resumePath(v)).about(v)}
-	if snapshot, err := d.describe(v.rdbPath()); err == nil && d.lastRun.read(v).Proof == snapshot.rdbStamp() {
-		f.savedLast = !slices.ContainsFunc(log, func(file fileIdentity) bool { return file.Modified > snapshot[0].Modified })
+	if snapshot, err := d.describe(v.rdbPath()); err == nil && f.fingerprint != "" {
+		f.rdbIsLater = !slices.ContainsFunc(log, func(file fileIdentity) bool { return file.Modified > snapshot[0].Modified })
+		f.savedLast = f.rdbIsLater && d.lastRun.read(v).Proof == snapshot.rdbStamp()
 	}
 	entries, _ := d.fs.ReadDir(v.path(".")) // the load reports an unusable directory
 	for _, e := range entries {
@@ -130,6 +173,8 @@ func (d *Dir) aofIsCurrent() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.idleAOF, t.sharesAOF = "", false
+	d.OwnAOF()
+	d.removeFormerOwners(v)
 	d.recordSnapshots(v, knownSnapshot{Fingerprint: d.rdbFingerprint(v)})
 }
 

@@ -100,6 +100,11 @@ func (f *Forecast) nextSnapshot(data int64) float64 {
 	return float64(f.file + data - f.data)
 }
 
+// NewAOFNeeds returns the free space that a node with save points needs to add an AOF to an RDB file of that size.
+func NewAOFNeeds(rdb int64) int64 {
+	return int64(peak(Sample{Saves: true, AppendOnly: true, RewritePercentage: 100}, float64(rdb))) - rdb
+}
+
 // peak returns the space that the files take just before a new snapshot replaces an old one. A node writes one at a time.
 func peak(s Sample, snapshot float64) float64 {
 	if !s.Saves && !s.AppendOnly {

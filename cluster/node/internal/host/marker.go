@@ -59,7 +59,7 @@ func (m *Markers) AOFEnabled() { m.hadAOF.Store(true) }
 func (m *Markers) Append(marker bus.ShardMarker, save shard.Urgency) {
 	v := m.config()
 	release := m.repl.Quiesce() // no snapshot begins between the request and the marker
-	if isUnmarked(m.filesEnd.Load()) && isCache(v) && save != shard.SaveFirst {
+	if isUnmarked(m.filesEnd.Load()) && config.IsCache(v) && save != shard.SaveFirst {
 		m.files.Saver.ForceCheckpoint() // the record names its keepers until this file is replaced
 	}
 	if save == shard.SaveLater {
@@ -132,11 +132,8 @@ func (m *Markers) UnmarkedFiles() bool {
 	return isUnmarked(m.filesEnd.Load()) && (!on || durable < 0)
 }
 
-// isCache reports whether a node has neither save points nor an AOF.
-func isCache(v *config.Values) bool { return len(v.Save) == 0 && !v.AppendOnly }
-
 // RunsAsCache reports whether the node has no save points, and this process has never had an AOF.
-func (m *Markers) RunsAsCache() bool { return isCache(m.config()) && !m.hadAOF.Load() }
+func (m *Markers) RunsAsCache() bool { return config.IsCache(m.config()) && !m.hadAOF.Load() }
 
 // Fileless reports whether the node runs as a cache, has not saved, and will not save when a signal stops it.
 func (m *Markers) Fileless() bool {
