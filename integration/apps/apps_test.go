@@ -125,6 +125,23 @@ func requireInstalled(t *testing.T, app application) {
 	}
 }
 
+// TestAsyncMode leaves out the crashes, which may lose jobs in that mode.
+func TestAsyncMode(t *testing.T) {
+	t.Chdir("testdata")
+	app := nodeApplication("bullmq", "bull", atLeastOnce)
+	requireInstalled(t, app)
+	c := startCluster(t, *shards, "--cluster-consistency", "async")
+	r := newRun(c, app)
+	r.producer.Start()
+	r.worker.Start()
+	r.awaitProgress()
+	if *shards > 1 {
+		c.reshard(app.preset)
+	}
+	c.restartEach(r.awaitProgress)
+	r.drain()
+}
+
 func testApplication(t *testing.T, app application) {
 	requireInstalled(t, app)
 	c := startCluster(t, *shards)

@@ -30,7 +30,7 @@ listen sextant
   balance roundrobin
 `
 
-// cluster is a strict cluster with HAProxy in front of the endpoint ports of all nodes.
+// cluster is a cluster with HAProxy in front of the endpoint ports of all nodes.
 type cluster struct {
 	*proc.Cluster
 	url      string
@@ -39,7 +39,7 @@ type cluster struct {
 }
 
 func startCluster(t *testing.T, shards int, directives ...string) *cluster {
-	c := &cluster{replicas: 1, Cluster: proc.NewCluster(t, "--cluster-consistency", "strict", "--appendonly", "yes", "--cluster-node-timeout", "1000")}
+	c := &cluster{replicas: 1, Cluster: proc.NewCluster(t, "--cluster-node-timeout", "1000")}
 	c.Directives = append(c.Directives, directives...)
 	if *parallel {
 		c.Directives = append(c.Directives, "--cluster-endpoint-parallel", "yes")

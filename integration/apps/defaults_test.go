@@ -43,6 +43,12 @@ var events = map[string]func(c *cluster, primary, replica *proc.Node) (failed ti
 		c.Failover(primary, replica)
 		return time.Time{}
 	},
+	"async handover": func(c *cluster, primary, replica *proc.Node) time.Time {
+		c.endpoint.Must("CONFIG", "SET", "cluster-consistency", "async")
+		primary.AwaitReply("[cluster-consistency async]", "CONFIG", "GET", "cluster-consistency")
+		c.Failover(primary, replica)
+		return time.Time{}
+	},
 	"reshard": func(c *cluster, _, _ *proc.Node) time.Time {
 		c.reshard("b")
 		return time.Time{}
@@ -156,7 +162,7 @@ func (l *library) judge(t *testing.T, endpoint *proc.Node, failed time.Time) {
 	}
 }
 
-// TestDefaultClientSettings uses strict mode, the default node timeout, and an entry node that keeps running.
+// TestDefaultClientSettings uses the default settings of the server too, and an entry node that keeps running.
 func TestDefaultClientSettings(t *testing.T) {
 	for _, argv := range [][]string{{"redis-python", "-c", "import redis"}, {"node", "-e", `require.resolve("ioredis")`}} {
 		if err := exec.Command(argv[0], argv[1:]...).Run(); err != nil {
@@ -169,7 +175,7 @@ func TestDefaultClientSettings(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := &cluster{replicas: 1, Cluster: proc.NewCluster(t, "--cluster-consistency", "strict", "--appendonly", "yes")}
+			c := &cluster{replicas: 1, Cluster: proc.NewCluster(t)}
 			c.endpoint = proc.NewNodeAt(t, proc.FreePort(t))
 			primary := c.NewNode().Start()
 			c.NewNode("--cluster-endpoint-port", strconv.Itoa(c.endpoint.Port)).Start()

@@ -30,6 +30,7 @@ type mix struct {
 	moving     bool // connections change loops after every request
 	shards     int  // behind the endpoint; 0 is a standalone server
 	compresses bool // value-compression on Sextant
+	fileless   bool // a cache in async mode; otherwise each server has its default persistence and consistency
 
 	data     [][]string // commands that run before the clients connect
 	stored   int        // bytes without an expiry
@@ -59,6 +60,7 @@ type workload func(m *mix, id string)
 func drawMix(seed uint64, extra []workload) *mix {
 	m := &mix{rand: rand.New(rand.NewPCG(seed, uint64(len(extra))))}
 	m.compresses = seed%2 == 1 // without a draw that would change the others
+	m.fileless = seed%3 == 0
 	m.full = m.rand.IntN(4) > 0
 	m.maxmemory = pick(m, 0, 256*mb)
 	if m.full {
@@ -89,8 +91,8 @@ func drawMix(seed uint64, extra []workload) *mix {
 }
 
 func (m *mix) String() string {
-	return fmt.Sprintf("full %v, maxmemory %d MB, %s, event-loops %d, moving %v, %d shards behind the endpoint, overcommitted %v, compression %v",
-		m.full, m.maxmemory/mb, m.policy, m.loops, m.moving, m.shards, m.overcommitted(), m.compresses)
+	return fmt.Sprintf("full %v, maxmemory %d MB, %s, event-loops %d, moving %v, %d shards behind the endpoint, overcommitted %v, compression %v, fileless %v",
+		m.full, m.maxmemory/mb, m.policy, m.loops, m.moving, m.shards, m.overcommitted(), m.compresses, m.fileless)
 }
 
 func pick[T any](m *mix, choices ...T) T { return choices[m.rand.IntN(len(choices))] }

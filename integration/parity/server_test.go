@@ -29,7 +29,11 @@ type server struct {
 }
 
 func directives(m *mix, policy string) []string {
-	return proc.Words("--save", "", "--maxmemory", m.maxmemory, "--maxmemory-policy", policy, "--notify-keyspace-events", "Ee")
+	list := proc.Words("--maxmemory", m.maxmemory, "--maxmemory-policy", policy, "--notify-keyspace-events", "Ee")
+	if m.fileless {
+		list = append(list, "--save", "")
+	}
+	return list
 }
 
 func startRedis(t *testing.T, program string, m *mix) *server {

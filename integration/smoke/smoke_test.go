@@ -31,9 +31,9 @@ type cluster struct {
 }
 
 // newCluster prepares six nodes and does not start them.
-func newCluster(t *testing.T, nodeTimeout time.Duration) *cluster {
+func newCluster(t *testing.T, nodeTimeout time.Duration, directives ...string) *cluster {
 	c := &cluster{Cluster: proc.NewCluster(t, proc.Words("--cluster-node-timeout", nodeTimeout.Milliseconds(), "--enable-debug-command", "yes",
-		"--repl-diskless-sync-delay", 0, "--cluster-endpoint-retry-timeout", proc.Patience.Milliseconds())...)}
+		"--repl-diskless-sync-delay", 0, "--cluster-endpoint-retry-timeout", proc.Patience.Milliseconds(), directives)...)}
 	for _, port := range proc.FreePorts(t, 6) {
 		c.NewNode("--cluster-endpoint-port", strconv.Itoa(port))
 		c.endpoints = append(c.endpoints, proc.NewNodeAt(t, port))
@@ -78,7 +78,15 @@ func TestCreatedClusterRedirectsAndReplicates(t *testing.T) {
 // The node timeout is short here, so the test assumes no roles: a busy machine may change them.
 func TestReplicaReplacesAKilledPrimary(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3*time.Second).create()
+	for name, directives := range map[string][]string{"default": nil, "async": {"--cluster-consistency", "async", "--appendonly", "no"}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			replaceAKilledPrimary(newCluster(t, 3*time.Second, directives...).create())
+		})
+	}
+}
+
+func replaceAKilledPrimary(c *cluster) {
 	read, want := c.write()
 	var primary, replica *proc.Node
 	c.Await("a replica has all keys of its primary", func() bool {
@@ -100,6 +108,16 @@ func TestReplicaReplacesAKilledPrimary(t *testing.T) {
 	primary.Start()
 	c.AwaitHealthy(replica)
 	primary.Await("has the same keys", func() bool { return primary.Do("DEBUG", "DIGEST") == replica.Do("DEBUG", "DIGEST") })
+}
+
+func TestKillingAllNodesLosesNoWrite(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3*time.Second).create()
+	assert.Contains(t, c.Tool("status", c.Nodes[0].Addr()), "Guarantee: strict, so a failover or a partition loses no write; the AOF survives killed processes\n")
+	read, want := c.write()
+	c.Kill(c.Nodes...)
+	c.Start(c.Nodes...)
+	c.endpoints[0].AwaitReply(want, read)
 }
 
 func TestReshardKeepsConcurrentWrites(t *testing.T) {

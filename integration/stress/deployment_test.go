@@ -39,10 +39,10 @@ func drawSetup(seed uint64, random *rand.Rand) setup {
 	if s.caches && !strings.HasPrefix(s.policy, "allkeys") {
 		s.policy = "allkeys-lru"
 	}
-	options := []string{"appendonly yes", "value-compression yes", `save ""`, "repl-diskless-load swapdb", "repl-backlog-size 4mb",
+	options := []string{"appendonly no", "value-compression yes", `save ""`, "repl-diskless-load swapdb", "repl-backlog-size 4mb",
 		"busy-reply-threshold 5"}
 	if s.shards > 0 {
-		options = append(options, "cluster-consistency strict")
+		options = append(options, "cluster-consistency async")
 	}
 	s.config = slices.DeleteFunc(options, func(string) bool { return random.IntN(2) == 0 })
 	return s

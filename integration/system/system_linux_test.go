@@ -111,7 +111,7 @@ var (
 type persistence string
 
 const (
-	snapshots   persistence = "default"
+	snapshots   persistence = "snapshots"
 	aofEverysec persistence = "everysec"
 	aofAlways   persistence = "always"
 	noFiles     persistence = "none"
@@ -126,7 +126,7 @@ func (p persistence) directives() []string {
 	if p == noFiles {
 		return []string{"--save", ""}
 	}
-	return nil
+	return []string{"--appendonly", "no"}
 }
 
 // setup is the configuration of a cluster and its clients.
@@ -154,8 +154,8 @@ type setup struct {
 func drawSetup(r *rand.Rand, seed uint64) setup {
 	s := setup{
 		shape:           oneOf(r, sixNodes, sixNodes, sixNodes, sixNodes, selfForming, oneShard, oneShard, oneShard, withWitness, nineNodes, noReplicas, withSentinel),
-		disk:            oneOf(r, snapshots, snapshots, snapshots, snapshots, snapshots, aofEverysec, aofEverysec, aofAlways, noFiles),
-		strict:          r.IntN(3) == 0,
+		disk:            oneOf(r, aofEverysec, aofEverysec, aofEverysec, aofEverysec, aofEverysec, snapshots, snapshots, aofAlways, noFiles),
+		strict:          r.IntN(3) != 0,
 		loops:           oneOf(r, 1, 1, 2, 3),
 		endpoint:        r.IntN(2) == 0,
 		partialCoverage: r.IntN(2) == 0,

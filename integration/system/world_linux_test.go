@@ -125,7 +125,10 @@ func newWorld(t *testing.T, s setup) *world {
 
 // dataDirectives are the settings that do not need cluster mode.
 func (s setup) dataDirectives() []string {
-	list := s.disk.directives()
+	var list []string
+	if s.disk != aofEverysec || s.upgrades { // the previous release has other defaults
+		list = s.disk.directives()
+	}
 	if s.loops > 0 {
 		list = proc.Words(list, "--event-loops", s.loops)
 	}
@@ -151,7 +154,10 @@ func (s setup) directives() []string {
 	if s.caches && s.compact {
 		list = append(list, "--maxmemory-cache-policy", "allkeys-adaptive")
 	}
-	if s.strict {
+	switch {
+	case !s.strict:
+		list = append(list, "--cluster-consistency", "async")
+	case s.disk == noFiles || s.upgrades: // otherwise it is the default
 		list = append(list, "--cluster-consistency", "strict")
 	}
 	if s.partialCoverage {
