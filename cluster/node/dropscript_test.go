@@ -39,9 +39,9 @@ func TestDroppedScriptReachesNoFile(t *testing.T) {
 		args   []string
 		signal bool
 	}{
-		"a signal waits to save":            {[]string{"--save", "3600 1"}, true},
+		"a signal waits to save":            {[]string{"--save", "3600 1", "--appendonly", "no"}, true},
 		"a signal waits to end the AOF":     {[]string{"--save", "", "--appendonly", "yes"}, true},
-		"a save point waits for the script": {[]string{"--save", "1 1"}, false},
+		"a save point waits for the script": {[]string{"--save", "1 1", "--appendonly", "no"}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

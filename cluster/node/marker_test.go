@@ -36,8 +36,8 @@ func (s *testNode) awaitStored(m bus.ShardMarker) {
 
 func TestMarkerIsReplicatedAndStored(t *testing.T) {
 	for _, args := range [][]string{
-		{"save", "3600 1", "repl-diskless-sync", "no"},
-		{"save", "3600 1", "repl-diskless-load", "swapdb", "dual-channel-replication-enabled", "yes"},
+		{"save", "3600 1", "appendonly", "no", "cluster-consistency", "async", "repl-diskless-sync", "no"},
+		{"save", "3600 1", "appendonly", "no", "cluster-consistency", "async", "repl-diskless-load", "swapdb", "dual-channel-replication-enabled", "yes"},
 		{"appendonly", "yes", "appendfsync", "no", "repl-diskless-load", "flush-before-load"},
 		{"appendonly", "yes", "aof-use-rdb-preamble", "no", "cluster-consistency", "strict"},
 	} {
@@ -66,7 +66,7 @@ func TestMarkerIsReplicatedAndStored(t *testing.T) {
 
 func TestSaveAfterPromotionGivesWayToClients(t *testing.T) {
 	t.Parallel()
-	all := form(t, 1, "save", "3600 1", "cluster-manual-failover-timeout", patienceMs)
+	all := form(t, 1, "save", "3600 1", "appendonly", "no", "cluster-consistency", "async", "cluster-manual-failover-timeout", patienceMs)
 	replica, c := all[1], all[1].dial()
 	replica.awaitMarker(all[0])
 	old := all[0].dial()

@@ -259,7 +259,7 @@ func TestShutdownWaitsAndAborts(t *testing.T) {
 // A full sync that is being written does not keep the node from its last save.
 func TestShutdownBreaksAFullSyncOff(t *testing.T) {
 	t.Parallel()
-	s := serve(t, "repl-diskless-sync-delay", "0", "save", "1000 1", "rdb-key-save-delay", "100000")
+	s := serve(t, "repl-diskless-sync-delay", "0", "save", "1000 1", "appendonly", "no", "rdb-key-save-delay", "100000")
 	c := s.dial()
 	require.Equal(t, "OK", c.do("DEBUG", "POPULATE", "1000", "key", "10"))
 	r := s.dial()
@@ -279,7 +279,7 @@ func TestShutdownBreaksAFullSyncOff(t *testing.T) {
 // A shutdown whose save fails does not happen, and everything goes on.
 func TestShutdownThatCannotSave(t *testing.T) {
 	t.Parallel()
-	s := serve(t, "save", "1000 1")
+	s := serve(t, "save", "1000 1", "appendonly", "no")
 	require.NoError(t, os.Mkdir(filepath.Join(s.dir, "dump.rdb"), 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "dump.rdb", "x"), nil, 0o600))
 	c := s.dial()

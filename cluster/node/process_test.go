@@ -84,7 +84,7 @@ func TestClusterStateFileIsLocked(t *testing.T) {
 func TestSigtermSavesAndRestartLoads(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	p := launch(t, dir, "--save", "3600 1")
+	p := launch(t, dir, "--save", "3600 1", "--appendonly", "no")
 	c := p.dial()
 	for i := range 1000 {
 		c.send("SET", fmt.Sprint("k", i), "v")
@@ -105,7 +105,7 @@ func TestSigtermSavesAndRestartLoads(t *testing.T) {
 		names = append(names, f.Name())
 	}
 	require.Equal(t, []string{"dump.rdb", "dump.rdb.complete"}, names)
-	q := launch(t, dir, "--save", "3600 1")
+	q := launch(t, dir, "--save", "3600 1", "--appendonly", "no")
 	require.Equal(t, "1000", q.dial().do("DBSIZE"))
 	require.NoFileExists(t, filepath.Join(dir, "dump.rdb.complete"), "from now on it would be a lie")
 	q.Signal(syscall.SIGINT)
@@ -195,7 +195,8 @@ func TestSigtermDuringLoading(t *testing.T) {
 	before, err := os.Stat(filepath.Join(dir, "dump.rdb"))
 	require.NoError(t, err)
 	port := proc.FreePort(t)
-	q := spawn(t, nil, "--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", dir, "--save", "3600 1", "--key-load-delay", "1000000")
+	q := spawn(t, nil, "--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", dir, "--save", "3600 1", "--appendonly", "no",
+		"--key-load-delay", "1000000")
 	eventually(t, func() bool { return strings.Contains(q.Out.String(), "Server initialized") }, "initialized")
 	var d *client
 	eventually(t, func() bool {

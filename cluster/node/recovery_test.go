@@ -214,7 +214,7 @@ func TestFullSyncFromRestartedPrimaryKeepsNothing(t *testing.T) {
 func TestDamagedFilesStayUntilAFullSync(t *testing.T) {
 	t.Parallel()
 	for file, options := range map[string][]string{
-		"dump.rdb":                              {"repl-diskless-load", "swapdb"},
+		"dump.rdb":                              {"appendonly", "no", "repl-diskless-load", "swapdb"},
 		incrFile:                                {"appendonly", "yes"},
 		"appendonlydir/appendonly.aof.manifest": {"appendonly", "yes"},
 	} {

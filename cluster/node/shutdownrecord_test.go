@@ -24,7 +24,7 @@ func keptDir(v *config.Values) string    { return v.Path(v.DBFilename) + ".repla
 
 // stoppedClusterNode returns a cluster node that has saved one key and shut down, and its directives.
 func stoppedClusterNode(t *testing.T) (*testNode, []string) {
-	args := []string{"cluster-enabled", "yes", "cluster-node-timeout", "2000", "save", "3600 1"}
+	args := []string{"cluster-enabled", "yes", "cluster-node-timeout", "2000", "save", "3600 1", "appendonly", "no", "cluster-consistency", "async"}
 	s := serve(t, args...)
 	c := s.dial()
 	require.Equal(t, "OK", c.do("CLUSTER", "ADDSLOTSRANGE", "0", "16383"))

@@ -42,7 +42,7 @@ func TestReceivedFileBecomesTheAOFBase(t *testing.T) {
 
 func TestFullSyncPreemptsACheckpoint(t *testing.T) {
 	t.Parallel()
-	p := primary(t, 100, "save", "3600 1", "rdb-key-save-delay", "10000000")
+	p := primary(t, 100, "save", "3600 1", "appendonly", "no", "rdb-key-save-delay", "10000000")
 	p.saver.RequestCheckpoint()
 	eventually(t, p.persist.Saving, "the checkpoint runs")
 	r := serve(t, p.replicaOf()...)

@@ -19,7 +19,7 @@ import (
 
 // eachDataFile runs a parallel subtest for each kind of persistence, and passes it the directives that select it.
 func eachDataFile(t *testing.T, test func(t *testing.T, persistence []string)) {
-	for name, persistence := range map[string][]string{"aof": durable, "rdb": {"--save", "3600 1"}} {
+	for name, persistence := range map[string][]string{"aof": durable, "rdb": {"--save", "3600 1", "--appendonly", "no"}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test(t, persistence)
@@ -94,7 +94,8 @@ func TestDamagedNodeRecoversFromTheOtherCopy(t *testing.T) {
 func TestDamagedFilesStayUntouchedWithoutAnotherCopy(t *testing.T) {
 	t.Parallel()
 	eachDataFile(t, func(t *testing.T, persistence []string) {
-		c, nodes := threeNodes(t, persistence...)
+		// In strict mode, the shard would wait for the write that only the damaged files have.
+		c, nodes := threeNodes(t, proc.Words(persistence, "--cluster-consistency", "async")...)
 		primary, alone := nodes[0], nodes[1]
 		replica := c.addReplica(primary)
 		c.write()

@@ -61,7 +61,7 @@ func TestRestartedPrimaryDoesNotWaitForItsDeadReplica(t *testing.T) {
 
 func TestReplacedDataFileIsARestore(t *testing.T) {
 	t.Parallel()
-	for file, persistence := range map[string][]string{"dump.rdb": {"--save", "3600 1"}, "appendonlydir": durable} {
+	for file, persistence := range map[string][]string{"dump.rdb": {"--save", "3600 1", "--appendonly", "no"}, "appendonlydir": durable} {
 		for _, order := range []string{"replicas first", "primaries first", "together"} {
 			t.Run(file+"/"+order, func(t *testing.T) {
 				t.Parallel()

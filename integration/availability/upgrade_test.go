@@ -143,7 +143,7 @@ func (c *cluster) moveAtomically(tag string, from, to *proc.Node) {
 
 func TestAtomicMoveAndFailoverInAMixedCluster(t *testing.T) {
 	t.Parallel()
-	c, primaries, replicas := releaseCluster(t, "--save", "3600 1", "--cluster-consistency", "strict")
+	c, primaries, replicas := releaseCluster(t, "--save", "3600 1", "--appendonly", "no", "--cluster-consistency", "strict")
 	// Shard 0 has an old primary and a new replica, and shard 1 the reverse.
 	for i := range 2 {
 		c.Stop(replicas[i])

@@ -18,7 +18,7 @@ import (
 
 // alone writes keys with a server that is in no cluster, and ends it. Its RDB file is in dir then.
 func alone(t *testing.T, dir string, keys ...string) {
-	p := proc.NewNode(t, "--save", "3600 1").In(dir).Start()
+	p := proc.NewNode(t, "--save", "3600 1", "--appendonly", "no").In(dir).Start()
 	for _, k := range keys {
 		require.Equal(t, "OK", p.Do("SET", k, "of "+k))
 	}

@@ -162,7 +162,7 @@ func TestMigrationSurvivesFailover(t *testing.T) {
 func TestUnconfirmedKeysSurviveRestart(t *testing.T) {
 	t.Parallel()
 	for name, directives := range map[string][]string{
-		"rdb":          {"--save", "3600 1"},
+		"rdb":          {"--save", "3600 1", "--appendonly", "no"},
 		"aof":          {"--appendonly", "yes", "--appendfsync", "always"},
 		"aof base":     {"--appendonly", "yes"},
 		"command base": {"--appendonly", "yes", "--aof-use-rdb-preamble", "no"},

@@ -17,7 +17,7 @@ import (
 // A server that cannot save its data set refuses writes, and says so to PING, by which Sentinel and others watch it. Those are the
 // times when a replica is needed: ours is one all the same.
 func TestUnsavableDataSet(t *testing.T) {
-	ours, theirs := sextantServer(t, "--save", "3600 1"), redisServer(t, "--save", "3600 1")
+	ours, theirs := sextantServer(t, "--save", "3600 1", "--appendonly", "no"), redisServer(t, "--save", "3600 1")
 	replica := sextantServer(t)
 	for _, s := range []*server{ours, theirs} {
 		require.Equal(t, "OK", s.say("SET", "k", "v"))

@@ -212,7 +212,7 @@ func (r *run) reshard(c *proc.Cluster, source, target *meter) {
 }
 
 func (r *run) restoreWithoutAOF(backup string) {
-	m := r.onlyShard(r.newCluster("--save", "3600 1"))
+	m := r.onlyShard(r.newCluster("--save", "3600 1", "--appendonly", "no", "--cluster-consistency", "async"))
 	r.during(func() { r.tool("restore: tool", "restore", m.node.Addr(), backup, "--yes") }, rows{"restore: node": m})
 	r.awaitKeys(m.node)
 	r.during(m.node.Stop, rows{"stop with a final save": m})

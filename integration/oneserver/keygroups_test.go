@@ -122,7 +122,8 @@ func stallMove(t *testing.T, c *cluster) (paused *proc.Node) {
 
 func TestKeyMoveHidesItsCopiesAndSurvivesCrashes(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 0, "--cluster-node-timeout", "2000", "--save", "3600 1000000", "--cluster-endpoint-retry-timeout", "600000")
+	c := startCluster(t, 0, "--cluster-node-timeout", "2000", "--save", "3600 1000000", "--appendonly", "no",
+		"--cluster-consistency", "async", "--cluster-endpoint-retry-timeout", "600000")
 	target := c.Nodes[0]
 	writeJobs(c.at(0))
 	own := target.Do("DBSIZE")

@@ -25,7 +25,8 @@ func TestUnmarkedFileOfASuccessorLosesToANewerOne(t *testing.T) {
 	for name, savePoints := range map[string]string{"with save points": "3600 1", "without save points": ""} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := proc.NewCluster(t, "--cluster-node-timeout", "1000", "--save", savePoints, "--repl-diskless-sync-delay", "0")
+			c := proc.NewCluster(t, "--cluster-node-timeout", "1000", "--save", savePoints, "--appendonly", "no",
+				"--cluster-consistency", "async", "--repl-diskless-sync-delay", "0")
 			first := c.StartNodes(3)[0]
 			c.Create(0)
 			second := c.NewNode().Start()

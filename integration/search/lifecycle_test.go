@@ -182,7 +182,7 @@ func (tr *traffic) forgetGaps() {
 func TestLifecycle(t *testing.T) {
 	t.Parallel()
 	docs := newCorpus(int(*percent*1000), int(*percent*5000))
-	c := proc.NewCluster(t, "--save", "86400 1", "--cluster-node-timeout", "5000", "--repl-diskless-sync-delay", "0")
+	c := proc.NewCluster(t, "--save", "86400 1", "--appendonly", "no", "--cluster-node-timeout", "5000", "--repl-diskless-sync-delay", "0")
 	timeout := proc.Patience + time.Duration(*percent)*20*time.Second
 	port := proc.FreePort(t)
 	first, target, entry := c.NewNode(), c.NewNode(), c.NewNode("--cluster-endpoint-port", fmt.Sprint(port))

@@ -144,7 +144,7 @@ func promoteASkewedStandby(t *testing.T, program string) {
 }
 
 func stepClockUnderTimeouts(t *testing.T, program string) {
-	c, n := testclock.New(t), proc.NewNodeOf(t, program, "--save", "1 1")
+	c, n := testclock.New(t), proc.NewNodeOf(t, program, "--save", "1 1", "--appendonly", "no")
 	n.Env = append(n.Env, c.Env())
 	n.Start()
 	c.Set(-24 * time.Hour)

@@ -172,6 +172,13 @@ groups:
           summary: "The disk of {{ $labels.instance }} is too small for its next save or AOF rewrite."
           description: Enlarge the disk or free some space. sextant cluster check and the log give the sizes.
 
+      - alert: SextantNoAOF
+        expr: sextant_health_findings{code="no-aof"} > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} could not create its default AOF, so a crash loses its writes since the last snapshot."
+          description: The log gives the cause. Remove it and restart the node, or accept the risk with appendonly no.
+
       - alert: SextantMemoryNearLimit
         # The standby of a full cache stays at its limit without evicting, and applies writes up to a sixteenth above it.
         expr: >-
