@@ -120,7 +120,7 @@ func TestReplicaWarnsOfInexactTypes(t *testing.T) {
 
 	redis := startPeer(t, proc.PinnedRedis(t))
 	mustLines(redis, "ACL SETUSER replica on >secret +ping +psync +replconf")
-	replica := follow(redis, "--masteruser", "replica", "--masterauth", "secret")
+	replica := follow(redis, "--masteruser", "replica", "--masterauth", "secret", "--appendonly", "no") // it resumes from a snapshot
 	mustLines(redis, "VADD v VALUES 2 1 0 e")
 	replica.AwaitInfo("slave_inexact_types", "vectorset")
 

@@ -78,6 +78,7 @@ var otherValues = map[string]string{
 	"port":                "the test gave it one",
 	"unixsocket":          "the test gave it one",
 	"dir":                 "the test gave it one",
+	"appendonly":          "it keeps acknowledged writes by default",
 	"aof-disable-auto-gc": "hidden since 7.2",
 }
 
