@@ -268,6 +268,7 @@ const (
 	RowFeatures3                       // see RowCurrent
 	RowFeatures4                       // see RowCurrent
 	RowFeatures5                       // see RowCurrent
+	RowFeatures6                       // has feature.Release012
 
 	// RowCurrent are the flags that every supported release sets. Release 0.11.0 falls back to older rules for a row that lacks one.
 	RowCurrent = RowProtocol2 | RowFeatures1 | RowFeatures2 | RowFeatures3 | RowFeatures4 | RowFeatures5

@@ -13,4 +13,9 @@ type FeatureLevel = feature.Level
 // FeatureLevel returns the level that the row's node supports. No row is below feature.Floor: a member that was down during an upgrade
 // has a row with fewer flags, but it can return only with a supported release. A higher level needs a new flag, because the previous
 // release drops unknown fields when it relays a row.
-func (r *Row) FeatureLevel() FeatureLevel { return feature.Floor }
+func (r *Row) FeatureLevel() FeatureLevel {
+	if r.Flags&RowFeatures6 != 0 {
+		return feature.Release012
+	}
+	return feature.Floor
+}

@@ -66,8 +66,8 @@ type Options struct {
 	Endpoint            Endpoint
 	// Disk, if not nil, records the calls on the state file.
 	Disk *disk.Watch
-	// Strict is nil in async mode (cluster-consistency).
-	Strict *Strict
+	// Leads and ReplicaReads are those of route.Options. Any goroutine may call them.
+	Leads, ReplicaReads func() bool
 
 	// Local reads the data side's report. It is called at least ten times a second.
 	Local func() core.Local
@@ -111,16 +111,6 @@ type Options struct {
 	// Clock and WallMs default to BootTime and the system's clock.
 	Clock  func() core.Mono
 	WallMs func() int64
-}
-
-// Strict is what strict mode asks of the data side. Any goroutine may call its functions.
-type Strict struct {
-	// InSync is used if Options.InSync is nil.
-	InSync func(core.InSync)
-	// Leads reports whether the data side knows that this node leads: before, what it holds must not be told.
-	Leads func() bool
-	// ReplicaReads says whether READONLY lets a replica answer reads.
-	ReplicaReads func() bool
 }
 
 // Agent is one running cluster node.
@@ -537,6 +527,7 @@ func (a *Agent) feedAdmin(call adminCall) {
 			a.endpoint = *call.end
 			a.publish(a.View())
 		}
+		a.sample() // a change of the consistency mode depends on the current state of the data
 		a.stepThen(core.Input{Kind: core.InReconfig, Config: call.config}, func() { close(call.applied) })
 	case len(a.pending) >= maxPending:
 		a.stats.adminRefused.Inc()
@@ -604,12 +595,8 @@ func (d driver) Pause(p core.Pause)      { d.a.opt.Pause(p) }
 func (d driver) Perform(e *core.Effects) { d.a.apply(e) }
 
 func (a *Agent) apply(e *core.Effects) {
-	switch {
-	case e.InSync == nil:
-	case a.opt.InSync != nil:
+	if e.InSync != nil && a.opt.InSync != nil {
 		a.opt.InSync(*e.InSync)
-	case a.opt.Strict != nil:
-		a.opt.Strict.InSync(*e.InSync)
 	}
 	a.lease.Store(int64(e.Lease))
 	if e.View != nil {

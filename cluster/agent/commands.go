@@ -187,7 +187,7 @@ func (a *Agent) askWithin(c *command.Ctx, cmd core.Admin, timeoutMs int64) {
 	}
 	forget := func() {}
 	ticket := c.Park(command.Park{
-		Data:      a.opt.Strict != nil && setsMark(cmd.Kind),
+		Data:      a.View().Strict && setsMark(cmd.Kind),
 		TimeoutMs: timeoutMs,
 		TimedOut:  func(w *resp.Writer) { w.Error(errUndecided) },
 		Gone:      func() { forget() }, // runs on this goroutine, later

@@ -44,11 +44,7 @@ type routes struct {
 }
 
 func (a *Agent) routeOptions(e Endpoint) route.Options {
-	o := route.Options{Host: e.host, ChannelsDown: a.opt.ChannelsDown}
-	if s := a.opt.Strict; s != nil {
-		o.Strict, o.Leads, o.ReplicaReads = true, s.Leads, s.ReplicaReads
-	}
-	return o
+	return route.Options{Host: e.host, ChannelsDown: a.opt.ChannelsDown, Leads: a.opt.Leads, ReplicaReads: a.opt.ReplicaReads}
 }
 
 // Version changes whenever Route may answer differently for another reason than the lease.

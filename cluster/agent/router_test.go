@@ -43,8 +43,11 @@ func testView(me int) *topology.View {
 	return v
 }
 
-func routing(v *topology.View, e Endpoint, lease core.Mono, strict *Strict) *Agent {
-	a := &Agent{opt: Options{Strict: strict}, endpoint: e}
+func routing(v *topology.View, e Endpoint, lease core.Mono, strict *Options) *Agent {
+	a := &Agent{endpoint: e}
+	if strict != nil {
+		a.opt, v.Strict = *strict, true
+	}
 	a.publish(v)
 	a.lease.Store(int64(lease))
 	return a
@@ -121,7 +124,7 @@ func TestRoute(t *testing.T) {
 // In strict mode a primary needs its lease and its data side's word, and its replicas answer nothing unless told to.
 func TestRouteStrict(t *testing.T) {
 	leads, reads := false, false
-	strict := &Strict{Leads: func() bool { return leads }, ReplicaReads: func() bool { return reads }}
+	strict := &Options{Leads: func() bool { return leads }, ReplicaReads: func() bool { return reads }}
 	type q = command.RouteQuery
 	a := routing(testView(1), EndpointIP, 1000, strict)
 	assert.Equal(t, resp.ErrClusterDown, a.Route(q{Slot: 7}).Err)
@@ -147,7 +150,7 @@ func TestStrictPrimaryServesReadsWithoutItsLeaseIfAllowed(t *testing.T) {
 	} {
 		v := testView(1)
 		v.ReadsWhenDown, v.Serving, v.LeaseExpired = c.allowed, c.serving, c.expired
-		a := routing(v, EndpointIP, 1000, &Strict{Leads: func() bool { return true }})
+		a := routing(v, EndpointIP, 1000, &Options{Leads: func() bool { return true }})
 		assert.Equal(t, c.want, a.Route(command.RouteQuery{Slot: 7, Mono: 1000, Write: c.write}).Err, name)
 	}
 }
@@ -158,11 +161,11 @@ func TestInSyncComesFirst(t *testing.T) {
 	v, told := testView(1), 0
 	a := routing(testView(3), EndpointIP, 0, nil)
 	a.told = identity{v.Self, v.Cluster}
-	a.opt.Strict = &Strict{InSync: func(core.InSync) {
+	a.opt.InSync = func(core.InSync) {
 		told++
 		assert.Zero(t, a.lease.Load())
 		assert.NotSame(t, v, a.View())
-	}}
+	}
 	a.opt.Role = func(core.RoleChange) { assert.Equal(t, 1, told) }
 	a.apply(&core.Effects{Lease: 1000, View: v, Role: &core.RoleChange{}, InSync: &core.InSync{Tok: 1}})
 	assert.Same(t, v, a.View())

@@ -34,6 +34,9 @@ type copyStatus struct {
 	// syncingAt is when this replica last received a full sync, or when the process started. It is 0 after the stream has arrived.
 	syncingAt Mono
 	move      lastMove
+	// asyncMember is true from a switch to strict mode until the node's incarnation vouches for its copy. Strict elections trust every
+	// member of the in-sync set, but in async mode an outdatedReplica stays a member. It must therefore take a new incarnation.
+	asyncMember bool
 }
 
 // foreignCopy describes the data that this node held when it last changed shards.
@@ -49,6 +52,11 @@ func (d *localData) stalled() bool { return d.report.Silent > d.t()/4 }
 // stuck reports whether this node could not serve clients even with a lease, because it is stalled or loading its files
 // at startup.
 func (d *localData) stuck() bool { return d.stalled() || d.report.Starting }
+
+// outdatedReplica reports whether this node is a replica that an async election would not count as intact.
+func (d *localData) outdatedReplica() bool {
+	return d.chosen.isReplica() && d.stat().Flags&(bus.StatDetached|bus.StatStale) != 0
+}
 
 // restoring reports whether an operator has replaced this node's data files, and it may still become the primary; see
 // restore.go.

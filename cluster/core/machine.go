@@ -249,7 +249,7 @@ func (m *Machine) announce(p *peer) {
 	if client := c.Client; client != (bus.ClientAddr{}) {
 		p.row.Client = &client
 	}
-	p.row.Flags |= bus.RowCurrent
+	p.row.Flags |= bus.RowCurrent | bus.RowFeatures6
 	if c.Strict {
 		p.row.Flags |= bus.RowStrict
 	}
@@ -328,6 +328,10 @@ func (m *Machine) reconfig(c Config) {
 		m.leader.timeoutLowered()
 	}
 	m.voter.boundLeases()
+	if old.Strict != c.Strict {
+		m.follow(func(r *bus.Row) { r.Flags ^= bus.RowStrict }) // saved later, so that the switch does not wait for the disk
+		m.data.asyncMember = c.Strict
+	}
 	if old.IP != c.IP || old.Host != c.Host || old.Name != c.Name || old.Port != c.Port || old.TLSPort != c.TLSPort || old.CPort != c.CPort ||
 		old.NoFailover != c.NoFailover || old.Witness != c.Witness || old.Zone != c.Zone || old.Client != c.Client {
 		m.changed(func(r *bus.Row) {
@@ -345,6 +349,9 @@ func (m *Machine) settle() {
 	for {
 		m.drain()
 		m.probationStep()
+		if d := &m.data; d.asyncMember {
+			d.asyncMember = d.outdatedReplica() && m.discard() != "" // a running election delays the new incarnation
+		}
 		if m.now >= m.tickAt {
 			m.tickAt = m.now + m.tickEvery() - m.now%m.tickEvery() // a multiple: the driver wakes for other things then too
 			m.tick()

@@ -157,7 +157,7 @@ func (m *Machine) encode(key string) string {
 		}
 	case "self":
 		row := m.me.row
-		row.Flags &^= bus.RowCurrent | bus.RowEndpoint | bus.RowLeaving // they describe this process, not the next one
+		row.Flags &^= bus.RowCurrent | bus.RowFeatures6 | bus.RowEndpoint | bus.RowLeaving // they describe this process, not the next one
 		row.Unchanged, row.Exit = 0, nil
 		var forgotten []string
 		for _, id := range m.forgotten {

@@ -30,7 +30,7 @@ func (m *Machine) publish() {
 	}
 	v.Giving = m.redirects.shown
 	v.Nodes = make([]topology.Node, 0, len(m.members.nodes)+len(m.meets))
-	v.FeatureLevel = m.me.row.FeatureLevel()
+	v.FeatureLevel, v.Strict = m.me.row.FeatureLevel(), m.cfg.Strict
 	for i, p := range m.members.nodes {
 		v.Nodes = append(v.Nodes, m.viewNode(p, m.owners.owned[i]))
 		v.FeatureLevel = min(v.FeatureLevel, p.row.FeatureLevel())

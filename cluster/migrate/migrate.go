@@ -396,7 +396,7 @@ func (m *Mover) carryOut(h *handover) {
 		err = errNotDeleted
 	}
 	m.opt.LetGo(h.db, h.names())
-	if h.open && err == "" && !m.opt.Cluster.Strict { // strict mode holds the reply by itself
+	if h.open && err == "" && !m.opt.Cluster.View().Strict { // strict mode holds the reply by itself
 		// The caller may give the slot away next, and a promoted replica should not still have these keys. They are safe on the
 		// target whatever the result.
 		m.commit(h)

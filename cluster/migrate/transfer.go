@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -16,13 +17,18 @@ import (
 type Cluster struct {
 	Ledger *Ledger
 	View   func() *topology.View
-	// Strict is set when primaries acknowledge a write only after their in-sync replicas have it.
-	Strict bool
 	// Commit waits until everything written so far would survive a failover of this shard. It reports false if ctx ends first or
 	// if this node does not hold the shard's lease afterwards.
 	Commit func(ctx context.Context) bool
 	// Denied is told that the target's ACL refused a command that a safeguard needs.
 	Denied func(target string, refusal error)
+}
+
+// bothStrict reports whether this node and the target acknowledge a write only after their in-sync replicas have it.
+func (c *Cluster) bothStrict(target bus.NodeID) bool {
+	v := c.View()
+	i, known := v.Find(target)
+	return v.Strict && known && v.Nodes[i].Strict
 }
 
 const (
@@ -70,7 +76,7 @@ func (m *Mover) deliver(h *handover, c *conn, prefix string) resp.Error {
 	switch {
 	case err != nil:
 		answer = ioFailure(answer, err)
-	case h.anyTaken() && !m.opt.Cluster.Strict && !m.awaitTarget(h, c):
+	case h.anyTaken() && !m.opt.Cluster.bothStrict(h.mark.Peer) && !m.awaitTarget(h, c):
 		answer = errTargetCommit
 	default:
 		return answer

@@ -36,7 +36,7 @@ func (n *node) aofSettingsOf(v *config.Values) persist.AOFSettings {
 		Dir: v.Dir, DirName: v.AppendDirname, Filename: v.AppendFilename, Fsync: fsyncPolicies[v.AppendFsync],
 		NoFsyncOnRewrite: v.NoAppendfsyncOnRewrite, RewritePercentage: v.AutoAOFRewritePercentage, RewriteMinSize: v.AutoAOFRewriteMinSize,
 		LoadTruncated: v.AOFLoadTruncated, RDBPreamble: v.AOFUseRDBPreamble, IncrementalSync: v.AOFRewriteIncrementalFsync,
-		Timestamps: v.AOFTimestampEnabled, KeepHistory: v.AOFDisableAutoGC, DeferRelayed: !n.strict,
+		Timestamps: v.AOFTimestampEnabled, KeepHistory: v.AOFDisableAutoGC, DeferRelayed: v.ClusterConsistency != config.ConsistencyStrict,
 		Positions: v.ClusterEnabled || v.AOFChecksums, RecordChecksums: v.AOFChecksums, KeyAtStart: v.ClusterEnabled,
 		Compress: v.RDBCompression, Checksum: v.RDBChecksum, Policy: clockPolicy(v), Pace: n.savePace(),
 		MaxPreImageBytes: preImageBound(v),

@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
@@ -30,6 +31,7 @@ func (n *node) bindConfig() {
 	n.watchReplication()
 	n.watchPersistence()
 	n.watchProcess()
+	config.WatchTransition(n.cfg, host.IsStrict, func(_, v *config.Values) error { return switchConsistency(n, v) })
 	n.watchDispatch()
 	n.watchMonitoring()
 	n.mode.WatchConfig()

@@ -2,6 +2,7 @@ package node
 
 import (
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/shard/commit"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/server"
@@ -25,11 +26,12 @@ func (n *node) commitFollows(v *config.Values) {
 	defer n.commitMu.Unlock()
 	fsync := v.AppendOnly && v.AppendFsync == config.FsyncAlways && !n.files.FsyncRelaxed()
 	n.commits.SetFsync(fsync)
-	if !v.AppendOnly && !n.strict {
+	strict := host.IsStrict(n.cfg.Now()) // at startup, v may be older than a switch
+	if !v.AppendOnly && !strict {
 		n.disp.SetCommit(nil, false)
 		return
 	}
-	n.disp.SetCommit(&groupCommit{n.commits, n}, fsync || n.strict)
+	n.disp.SetCommit(&groupCommit{n.commits, n}, fsync || strict)
 	n.aof.Commit() // the writer reads the policy again
 }
 

@@ -66,7 +66,6 @@ type node struct {
 	diskCalls  disk.Watch
 	diskHealth *diskhealth.Monitor
 	commits    *commit.Tracker
-	strict     bool                         // see host.IsStrict
 	aofNow     derived[persist.AOFSettings] // see aofSettings
 	limitsNow  derived[values.Limits]       // see limits
 	shard      *host.ShardDriver
@@ -136,7 +135,7 @@ func newNode(cfg *config.Config, log *logging.Log) (_ *node, err error) {
 		}
 		v = cfg.Now()
 	}
-	n.mode, n.strict = standalone{}, host.IsStrict(v)
+	n.mode = standalone{}
 	n.begin(cfg, log)
 	defer func() {
 		if err != nil {
@@ -181,7 +180,7 @@ func newNode(cfg *config.Config, log *logging.Log) (_ *node, err error) {
 	if err := n.files.ChooseFiles(); err != nil {
 		return nil, err
 	}
-	n.boot = n.files.Inspect(shard.Config{Cluster: v.ClusterEnabled, Strict: n.strict, ReadOnly: v.ReplicaReadOnly})
+	n.boot = n.files.Inspect(shard.Config{Cluster: v.ClusterEnabled, Strict: host.IsStrict(v), ReadOnly: v.ReplicaReadOnly})
 	n.markers.Init(n.boot.Files, v.AppendOnly)
 	n.shard = host.NewShardDriver(n.boot, n.log, &n.changed)
 	n.syncFiles = newSyncFiles(n)
@@ -261,7 +260,7 @@ func (n *node) clusterDeps(v *config.Values, savedShared clustermode.SavedShared
 func notYet(v *config.Values) error {
 	switch {
 	case v.ClusterConsistency == config.ConsistencyStrict && !v.ClusterEnabled:
-		return errors.New("cluster-consistency strict needs cluster-enabled yes: only a cluster can fence a former primary")
+		return errStrictNeedsCluster
 	case (v.ClusterEndpointPort != 0 || v.ClusterEndpointTLSPort != 0) && !v.ClusterEnabled:
 		return errors.New("cluster-endpoint-port and cluster-endpoint-tls-port need cluster-enabled yes")
 	case v.ClusterEndpointReaderPort+v.ClusterEndpointReaderTLSPort != 0 && v.ClusterEndpointPort+v.ClusterEndpointTLSPort == 0:
@@ -283,7 +282,7 @@ func (n *node) buildDispatch(v *config.Values, remote *clustermode.KeyspaceFanou
 		LazyExpire: func() bool { return n.cfg.Now().LazyfreeLazyExpire },
 		LazyEvict:  func() bool { return n.cfg.Now().LazyfreeLazyEviction },
 		OtherBytes: n.besidesNow, Recount: n.recountBesides, Channels: n.channels, Events: &events{n.cfg, n.channels, remote}, Denied: n.denied, Fill: n.source.Gaps.Fill,
-		CertUser: n.certUser, Pace: n.awaitCollector, Auditor: n.auditor(),
+		CertUser: n.certUser, Pace: n.awaitCollector, Auditor: n.auditor(), ReplicaEvicted: n.repl.NoteEviction,
 		DropScript: scriptDropper{ending: &n.ending, source: n.source, shard: n.shard, repl: n.repl, view: n.mode.View, log: n.log}.drop,
 		ScriptSlow: func(name string, ms int64) {
 			n.log.Warn("Slow script detected: still in execution after {elapsed_ms} milliseconds. You can try killing the script using the SCRIPT KILL command. Script name is: {script}.",
@@ -418,7 +417,7 @@ func (n *node) Start() error {
 	if context.Cause(n.loadCtx) != nil {
 		return nil // a shutdown may have interrupted the first base
 	}
-	if err == nil && n.strict {
+	if err == nil && n.shard.State().Strict {
 		n.commitFollows(n.cfg.Now())
 	}
 	if err == nil {

@@ -116,10 +116,13 @@ func (s replStorage) PromiseSettled() {
 }
 
 // fileSettingsNow is fileSettings for the present state. A replica that was switched to appendfsync always may still have
-// acknowledged writes that it has not applied. Its AOF must not count as complete without them.
+// acknowledged writes that it has not applied. Its AOF must not count as complete without them. Nor does that of an async
+// cluster node, which acknowledges writes before it has synced them, and may restart in strict mode.
 func (n *node) fileSettingsNow() datadir.Settings {
-	settings := fileSettings(n.cfg.Now())
-	settings.FsyncAlways = settings.FsyncAlways && n.repl.Promised() == 0
+	v := n.cfg.Now()
+	settings := fileSettings(v)
+	acksSynced := !v.ClusterEnabled || host.IsStrict(v) && n.shard != nil && n.shard.State().Strict
+	settings.FsyncAlways = settings.FsyncAlways && acksSynced && n.repl.Promised() == 0
 	return settings
 }
 

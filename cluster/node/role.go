@@ -31,6 +31,7 @@ func dispatchAdmission(a shard.Admission, loadTimeout time.Duration) dispatch.Ad
 	for reason, holder := range map[shard.HoldReason]dispatch.Holder{
 		shard.HoldHandover: dispatch.HoldHandover, shard.HoldShutdown: dispatch.HoldShutdown, shard.HoldFailover: dispatch.HoldFailover,
 		shard.HoldFlush: dispatch.HoldFlush, shard.HoldMarker: dispatch.HoldMarker, shard.HoldPartial: dispatch.HoldShutdown,
+		shard.HoldSwitch: dispatch.HoldMarker,
 	} {
 		if a.Holds&reason != 0 {
 			d.Holds |= holder
@@ -85,9 +86,7 @@ func (n *node) refreshGates() {
 func (n *node) sampleReplication() {
 	h := shard.Health{Seq: n.shard.NextSeq()}
 	h.Stale, h.FewReplicas = n.repl.Stale(), !n.repl.EnoughReplicas()
-	if n.strict {
-		h.Shortage, _ = n.commits.Shortage()
-	}
+	h.Shortage, _ = n.commits.Shortage()
 	n.shard.Step(h)
 }
 

@@ -35,7 +35,7 @@ func newSearch(n *node) *search.Service {
 		},
 		Writes: func() search.Writes { return n.disp },
 		Commit: func(ctx context.Context) error {
-			if n.strict {
+			if n.shard.State().Strict {
 				return n.awaitCommitOfRead(ctx)
 			}
 			if !n.commits.Fsync() {

@@ -99,7 +99,7 @@ func (l *link) tryAck() bool {
 
 // ackSync reports an fsync at once if a client of the primary may be waiting for it.
 func (l *link) ackSync() {
-	if l.e.deps.Strict != nil || l.acks.synced.Load() < l.acks.requested.Load() {
+	if l.e.strict() || l.acks.synced.Load() < l.acks.requested.Load() {
 		l.askAck()
 	}
 }
@@ -115,7 +115,7 @@ func (l *link) ackProgress() {
 		l.hangUp()
 		return
 	}
-	if l.fsynced() != l.acks.synced.Load() || d.Self != nil && d.Strict == nil && l.e.Stream.Offset() != l.acks.applied.Load() {
+	if l.fsynced() != l.acks.synced.Load() || d.Self != nil && !l.e.strict() && l.e.Stream.Offset() != l.acks.applied.Load() {
 		l.askAck()
 	}
 }

@@ -4,9 +4,9 @@ package repl
 // to any request as a primary. In strict mode it therefore leaves the in-sync set, and acknowledges nothing until it has the base.
 
 // durable reports whether this node acknowledges only what its AOF has synced.
-func (e *env) durable() bool { return e.deps.Strict != nil && e.deps.Strict.Durable() }
+func (e *env) durable() bool { return e.strict() && e.deps.Strict.Durable() }
 
-// resign takes a new incarnation, which is in no in-sync set. REQUIRES: strict mode.
+// resign takes a new incarnation, which is in no in-sync set. REQUIRES: Deps.Strict.
 func (l *link) resign() error {
 	err := l.e.deps.Strict.Discard()
 	l.resigned.Store(err == nil)

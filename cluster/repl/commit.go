@@ -74,7 +74,7 @@ func (h commitHost) Flush(level commit.Level) {
 // lead tells the tracker that this node has become a primary. REQUIRES: all stripes.
 func (e *env) lead() {
 	switch s := e.deps.Strict; {
-	case s == nil:
+	case !e.strict():
 		e.commits.Lead(nil)
 	case s.Led == nil:
 		e.commits.Lead(e.barrier)

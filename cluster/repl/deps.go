@@ -68,7 +68,7 @@ type Deps struct {
 	PrimaryOffset func() (offset int64, timeout time.Duration)
 	// DataBytes returns the size of the data, from which the tail's limits derive. It is optional.
 	DataBytes func() int64
-	// Strict is nil unless the node is in strict mode.
+	// Strict is nil if the node can never be in strict mode.
 	Strict *Strict
 	// Migration applies a slot migration record from the primary or from the append-only file. May be nil.
 	Migration func(record []byte, fromPrimary bool) error

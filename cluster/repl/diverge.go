@@ -37,13 +37,31 @@ func (e *replicaSide) awaitsRepair() bool {
 func (l *link) applyFailed(args [][]byte, err error) {
 	e := l.e
 	name := e.disp.CommandName(args)
-	first := e.data.diverge(divergence{offset: l.batchStart, command: name})
 	e.Counters.ApplyErrors.Inc()
 	e.warn(EvApplyError, "== CRITICAL == This replica is sending an error to its master: '%v' after processing the command '%s'", err, name)
-	if first {
+	e.diverge(divergence{offset: l.batchStart, command: name})
+}
+
+func (e *env) diverge(at divergence) {
+	if first := e.data.diverge(at); first {
 		_, _, marker := e.Stream.Position()
-		e.Stream.SetMarker(marker.ClosedAt(l.batchStart))
-		e.warn(EvDiverged, "The data differs from the primary's after offset %d. This replica does not count as in sync until it has completed a full sync.", l.batchStart)
+		e.Stream.SetMarker(marker.ClosedAt(at.offset))
+		e.warn(EvDiverged, "The data differs from the primary's after offset %d. This replica does not count as in sync until it has completed a full sync.", at.offset)
+	}
+}
+
+// NoteEviction records that this replica has evicted a key under replica-ignore-maxmemory no, which only async mode accepts.
+func (e *Engine) NoteEviction() {
+	if e.data.get().evicted == nil {
+		e.data.evict(divergence{offset: e.Stream.Offset(), command: "eviction"})
+		e.ModeChanged() // the eviction may have begun before the switch
+	}
+}
+
+// ModeChanged announces a new result of Strict.On. It does not block. In strict mode, a replica that has evicted keys has diverged.
+func (e *Engine) ModeChanged() {
+	if at := e.data.get().evicted; at != nil && e.strict() {
+		e.diverge(*at)
 	}
 }
 

@@ -79,7 +79,7 @@ func (e *Engine) Start() {
 	if s := e.deps.Strict; s != nil && e.deps.Self == nil {
 		e.deps.Self = s.Self
 	}
-	if e.deps.Strict != nil && !e.replica.Load() {
+	if e.strict() && !e.replica.Load() {
 		e.ensureBacklog() // what replicas must acknowledge must be in the stream before they come
 		e.storage.Exclusive(func() {
 			before := e.Stream.Offset()

@@ -9,6 +9,8 @@ import (
 // Strict is what strict mode needs beside replication itself: a client is told nothing that a replica which may lead next
 // does not have. The cluster machine says which those are (Engine.Require). Immutable; all functions may be called from any goroutine.
 type Strict struct {
+	// On reports whether the node is in strict mode now. If it is nil, the node always is.
+	On func() bool
 	// Self is the member that this node is at the moment.
 	Self func() Member
 	// Led is optional. It is called with all stripes held when this node becomes a primary, and it must call barrier
@@ -24,6 +26,22 @@ type Strict struct {
 	Replaced func() error
 	// Durable reports whether this node vouches after a crash for what it has acknowledged: then it must be on disk first.
 	Durable func() bool
+}
+
+func (e *env) strict() bool {
+	s := e.deps.Strict
+	return s != nil && (s.On == nil || s.On())
+}
+
+// HoldReplies switches the commit path of a primary to strict mode.
+func (e *Engine) HoldReplies() {
+	e.ensureBacklog()
+	e.storage.Exclusive(func() {
+		before := e.Stream.Offset()
+		e.commits.Hold(e.Stream.LastWrite(), e.barrier)
+		e.data.skip(e.Stream.Offset() - before) // the barrier changes no data
+	})
+	e.Ship()
 }
 
 // Requirement is who must have what a client is told, besides this node.

@@ -28,7 +28,7 @@ func (e *replicaSide) promised() int64 {
 func (l *link) copyState() progress.Copy {
 	data := l.e.data.get()
 	return progress.Copy{
-		Strict: l.e.deps.Strict != nil, Durable: l.e.durable(), Current: !l.status().Behind(), Flawed: data.diverged != nil || !data.valid,
+		Strict: l.e.strict(), Durable: l.e.durable(), Current: !l.status().Behind(), Flawed: data.diverged != nil || !data.valid,
 	}
 }
 

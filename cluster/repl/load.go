@@ -188,7 +188,7 @@ func (l *link) load(in incoming, how LoadHow) error {
 		return err
 	}
 	inPlace := how == LoadInPlace
-	if e.deps.Strict != nil && inPlace {
+	if e.strict() && inPlace {
 		if err := l.resign(); err != nil {
 			return fmt.Errorf("full sync postponed, keeping the current data: %w", err)
 		}
@@ -295,8 +295,8 @@ func (l *link) replaced(db int) error {
 	l.resetApplier(db)
 	_, aofEnabled := e.storage.Fsynced()
 	e.data.awaitBase(aofEnabled || e.durable())
-	if s := e.deps.Strict; s != nil {
-		if err := s.Replaced(); err != nil {
+	if e.strict() {
+		if err := e.deps.Strict.Replaced(); err != nil {
 			e.abandonHistory() // or the next connection would go on from here
 			return err
 		}

@@ -24,7 +24,7 @@ func (e *env) samplePeerModes() {
 }
 
 // acksEachRead reports whether this replica acknowledges without being asked, because its primary's replies may wait for it.
-func (e *env) acksEachRead() bool { return e.deps.Strict != nil || e.peers.strictPrimary.Load() }
+func (e *env) acksEachRead() bool { return e.strict() || e.peers.strictPrimary.Load() }
 
 // claimGetack reports whether the caller must append a GETACK, because a reply waits for an async replica and no earlier GETACK
 // follows its write.

@@ -1,6 +1,7 @@
 package repl
 
 import (
+	"cmp"
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/store/rdb"
@@ -12,6 +13,7 @@ import (
 type replicaData struct {
 	valid      bool             // a replica's data matches the journal's replication ID and offset, so it may ask for a partial sync
 	diverged   *divergence      // nil unless a command of the primary has failed; see diverge.go
+	evicted    *divergence      // nil unless this replica has evicted a key by itself; see Engine.NoteEviction
 	flushed    bool             // see Engine.Flushed
 	reverted   bool             // see Status.Reverted
 	awaitsBase bool             // a full sync has replaced the data, and the AOF has no base for it yet
@@ -84,7 +86,7 @@ func (s *dataState) matchJournal() { s.apply(func(d *replicaData) { d.valid = tr
 
 // beginPromotion makes the data authoritative, and reports whether it had diverged.
 func (s *dataState) beginPromotion() (diverged bool) {
-	return s.apply(func(d *replicaData) { d.diverged = nil }).diverged != nil
+	return s.apply(func(d *replicaData) { d.diverged, d.evicted = nil, nil }).diverged != nil
 }
 
 func (s *dataState) endPromotion() {
@@ -100,6 +102,10 @@ func (s *dataState) diverge(at divergence) (first bool) {
 			d.diverged = &at
 		}
 	}).diverged == nil
+}
+
+func (s *dataState) evict(at divergence) {
+	s.apply(func(d *replicaData) { d.evicted = cmp.Or(d.evicted, &at) })
 }
 
 // breakStream makes the next sync a full one. It keeps the positions from which the data was loaded.

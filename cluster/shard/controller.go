@@ -28,6 +28,7 @@ type Controller struct {
 	shutdown shutdown
 
 	running        Task
+	modeChanged    bool   // since the last TaskSwitch began
 	failedShortage uint64 // the last shortage whose waiting writes were failed
 	leaseExpired   bool   // from View.LeaseExpired until the node serves again
 }
@@ -92,8 +93,8 @@ func (c *Controller) derive() State {
 	s := State{
 		Admission: c.admission(), Started: c.startup == started, Term: c.journal.term,
 		// The cluster elects a node before its journal is promoted, and until then the journal drops records.
-		Leading:      c.view.Leading && c.journal.term != 0 && !c.orders.flushing && !c.awaitsMarker(),
-		HoldsReplies: c.journal.holdsReplies, Paused: c.handover.drained, Shard: c.orders.shard,
+		Leading: c.view.Leading && c.journal.term != 0 && !c.orders.flushing && !c.awaitsMarker(),
+		Strict:  c.cfg.Strict, HoldsReplies: c.journal.holdsReplies, Paused: c.handover.drained, Shard: c.orders.shard,
 		Damaged: c.loads&LoadDamaged != 0, Restoring: c.copy.restoring, Unmarked: c.journal.term != 0 && c.view.unmarked(),
 	}
 	switch a := s.Admission; {
@@ -107,7 +108,7 @@ func (c *Controller) derive() State {
 		s.Phase = Following
 	case c.cfg.Cluster && !c.view.Leading:
 		s.Phase = Unelected
-	case a.Holds&^HoldFlush != 0:
+	case a.Holds&^(HoldFlush|HoldSwitch) != 0:
 		s.Phase = HandingOver
 	default:
 		s.Phase = Leading
@@ -125,7 +126,7 @@ func (c *Controller) admission() Admission {
 		ReadOnly:            c.cfg.ReadOnly && (relaying || c.upstream != ""),
 		Promoting:           relaying && c.view.Serving,
 		Stale:               relaying && c.health.Stale,
-		FewReplicas:         !relaying && (c.health.FewReplicas || c.health.Shortage != 0),
+		FewReplicas:         !relaying && (c.health.FewReplicas || c.lacksCopies()),
 		DiskError:           c.disk.Error,
 		Standby:             c.standby,
 		Holds:               c.holds,
@@ -143,6 +144,9 @@ func (c *Controller) admission() Admission {
 	}
 	if c.awaitsMarker() {
 		a.Holds |= HoldMarker
+	}
+	if c.switching() && c.journal.term != 0 {
+		a.Holds |= HoldSwitch
 	}
 	if c.shutdown.stopping {
 		a.Holds |= HoldShutdown
@@ -163,6 +167,12 @@ func (c *Controller) uncommitted() Uncommitted {
 	return FailAll
 }
 
+// switching reports whether the commit path may still be in the previous consistency mode.
+func (c *Controller) switching() bool { return c.modeChanged || c.running.Kind == TaskSwitch }
+
+// lacksCopies reports whether cluster-strict-min-in-sync refuses writes.
+func (c *Controller) lacksCopies() bool { return c.cfg.Strict && c.health.Shortage != 0 }
+
 // replacingData reports whether a load other than the one at startup leaves the data set incomplete.
 func (c *Controller) replacingData() bool { return c.loads&^LoadInBackground != 0 }
 
@@ -171,6 +181,11 @@ func (in Upstream) apply(c *Controller, _ *Effects) { c.upstream = in.Addr }
 func (in ReadOnly) apply(c *Controller, _ *Effects) { c.cfg.ReadOnly = bool(in) }
 func (in Standby) apply(c *Controller, _ *Effects)  { c.standby = bool(in) }
 func (in Hold) apply(c *Controller, _ *Effects)     { c.holds = setBits(c.holds, in.Reason, in.On) }
+
+func (in Strict) apply(c *Controller, _ *Effects) {
+	c.modeChanged = c.modeChanged || c.cfg.Strict != bool(in)
+	c.cfg.Strict = bool(in)
+}
 
 func (in View) apply(c *Controller, _ *Effects) {
 	c.view = in
@@ -230,6 +245,7 @@ func (in Journal) apply(c *Controller, e *Effects) {
 			c.copy.unchanged, c.copy.changes = c.running.Role.Unchanged, in.Changes
 		}
 		j.lastTerm++
-		j.relaying, j.term, j.holdsReplies = false, j.lastTerm, c.cfg.Strict
+		j.relaying, j.term = false, j.lastTerm
+		j.holdsReplies = c.cfg.Strict || c.modeChanged // the driver may have begun the term in the previous mode
 	}
 }

@@ -22,6 +22,7 @@
 //   - A primary admits no write before its term's first marker, and appends no marker during a handover's pause.
 //   - A pause token is reported only while writes are held and have drained.
 //   - In strict mode, a demoted primary fails its waiting replies before it releases them or leads again.
+//   - After a change of the consistency mode, a primary admits no write until its commit path has that mode.
 //   - In strict mode, no reply waits for a commit from the expiry of the lease until the node serves again.
 //
 // # The shard group

@@ -39,8 +39,10 @@ type State struct {
 	// Unmarked is true while the node serves without a shard record. The driver clears the journal's marker, which would
 	// misplace these writes.
 	Unmarked bool
+	// Strict is the consistency mode. On a primary, writes wait until the commit path has followed a change.
+	Strict bool
 	// HoldsReplies is true in strict mode from the start of a term until the replies that were waiting at
-	// its end have been failed. Replies wait for the in-sync replicas meanwhile.
+	// its end have been failed. Replies wait for the in-sync replicas meanwhile. TaskSwitch changes it within a term.
 	HoldsReplies bool
 	// Paused is the token of the handover pause under which writes have drained, or 0.
 	Paused uint64
@@ -110,6 +112,7 @@ const (
 	HoldFlush                           // set by a Role with Flush, which would delete the write
 	HoldMarker                          // set until the term's first TaskMark is done
 	HoldPartial                         // set by Hold for good, because the data has a part of a script's writes
+	HoldSwitch                          // set on a primary from a change of Strict until TaskSwitch is done
 )
 
 // Verdict is what happens to a client's write.
@@ -148,6 +151,7 @@ type Task struct {
 	Shortage uint64          // of TaskFailWrites
 	Marker   bus.ShardMarker // of TaskMark
 	Save     Urgency         // of TaskMark
+	Strict   bool            // of TaskSwitch
 }
 
 // TaskKind says what a Task does.
@@ -182,8 +186,11 @@ const (
 	TaskResume
 	// TaskMark appends Task.Marker to the journal, and stores it as Task.Save says.
 	TaskMark
+	// TaskSwitch puts a primary's commit path into the mode Task.Strict, in which it may be already. In strict mode it waits for
+	// running writes, appends a barrier and holds replies. In async mode it sends the waiting replies.
+	TaskSwitch
 )
 
 func (k TaskKind) String() string {
-	return [...]string{"none", "start", "fail-replies", "drain", "end-restore", "promote", "flush", "flush-files", "follow", "fail-writes", "resume", "mark"}[k]
+	return [...]string{"none", "start", "fail-replies", "drain", "end-restore", "promote", "flush", "flush-files", "follow", "fail-writes", "resume", "mark", "switch"}[k]
 }

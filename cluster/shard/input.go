@@ -84,6 +84,9 @@ type Journal struct {
 // before the journal changes its mode.
 type Upstream struct{ Addr string }
 
+// Strict is a new value of Config.Strict.
+type Strict bool
+
 // ReadOnly is a new value of replica-read-only.
 type ReadOnly bool
 

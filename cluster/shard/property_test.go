@@ -48,7 +48,7 @@ func (w *world) step(in Input) Effects {
 
 func (w *world) decide() {
 	w.counter++
-	switch w.rnd.IntN(8) {
+	switch w.rnd.IntN(9) {
 	case 0, 1, 2:
 		w.role = []Role{lead, follow, undecided}[w.rnd.IntN(3)]
 		w.view = View{}
@@ -70,6 +70,8 @@ func (w *world) decide() {
 		w.step(ReadOnly(w.readOnly))
 	case 7:
 		w.step(Loaded{})
+	case 8:
+		w.step(Strict(w.rnd.IntN(2) == 0))
 	}
 }
 
@@ -91,15 +93,21 @@ func (w *world) advance() error {
 		return errors.New("a new term began before the replies of the last one were failed")
 	case kind == TaskFlush && w.relaying:
 		return errors.New("the store was flushed under a running link")
-	case kind == TaskFailWrites && write == Admit && w.health.Shortage == w.task.Shortage:
+	case kind == TaskSwitch && w.task.Strict && w.State().Paused != 0:
+		return errors.New("a barrier was appended during a handover")
+	case kind == TaskSwitch:
+		w.waiting, w.performed = w.task.Strict, true
+		return nil
+	case kind == TaskFailWrites && write == Admit && w.cfg.Strict && w.health.Shortage == w.task.Shortage:
 		return errors.New("a shortage was excused while writes are admitted")
 	case kind == TaskFailReplies:
 		w.waiting = false
 	case kind == TaskDrain:
 		w.drained = w.task.Pause
 	}
+	term := w.State().Term
 	w.perform(w.task)
-	w.waiting, w.performed = w.waiting || w.cfg.Strict && !w.relaying, true
+	w.waiting, w.performed = w.waiting || w.cfg.Strict && w.State().Term > term, true
 	return nil
 }
 
@@ -134,6 +142,8 @@ func (w *world) check() error {
 		return errors.New("a client write is admitted before the flush")
 	case s.Paused != 0 && s.Paused != w.drained && w.task.Kind != TaskDrain:
 		return errors.New("a pause is reported, but writes have not drained")
+	case s.Admission.Write() == Admit && s.Term != 0 && w.waiting != s.Strict:
+		return errors.New("a write is admitted while the commit path is in the other mode")
 	case w.waiting && !s.HoldsReplies:
 		return errors.New("waiting replies were released")
 	}
@@ -148,7 +158,7 @@ func (w *world) settled() error {
 		return fmt.Errorf("pause %d or a flush is not in force: %+v", w.pause, s)
 	case w.role.Role == topology.RolePrimary && !s.Leading, w.role.IP != "" && s.Phase != Following:
 		return fmt.Errorf("role %+v is not in force: %+v", w.role, s)
-	case s.HoldsReplies != (w.cfg.Strict && !w.relaying):
+	case s.HoldsReplies != (w.cfg.Strict && !w.relaying) && w.pause == 0:
 		return fmt.Errorf("replies wait on a replica, or not on a primary: %+v", s)
 	}
 	return nil

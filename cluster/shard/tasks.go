@@ -41,12 +41,21 @@ func (c *Controller) due() TaskKind {
 		return TaskFlushFiles
 	case role != TaskNone:
 		return role
-	case j.term != 0 && c.health.Shortage != 0 && c.health.Shortage != c.failedShortage:
+	case c.switchDue(): // after a demotion, so that it sends no reply that is known to be in doubt
+		return TaskSwitch
+	case j.term != 0 && c.lacksCopies() && c.health.Shortage != c.failedShortage:
 		return TaskFailWrites
 	case h.wanted == 0 && h.held:
 		return TaskResume
 	}
 	return TaskNone
+}
+
+// switchDue reports whether to switch the commit path now. Strict mode begins with a barrier in the journal, so it waits for the end
+// of a handover or a shutdown, which rely on the final position.
+func (c *Controller) switchDue() bool {
+	paused := c.handover.held || c.shutdown.stopping
+	return c.modeChanged && c.journal.term != 0 && (!c.cfg.Strict || !paused)
 }
 
 // roleTask returns the task that puts r in force. A replica whose primary is undecided keeps its data and its link.
@@ -88,6 +97,9 @@ func (c *Controller) begin(kind TaskKind) Task {
 		t.Marker, t.Save, c.copy.urgency = c.view.Marker, c.copy.urgency, SaveLater
 	case TaskFailWrites:
 		t.Shortage, c.failedShortage = c.health.Shortage, c.health.Shortage
+	case TaskSwitch:
+		t.Strict, c.modeChanged = c.cfg.Strict, false
+		c.journal.holdsReplies = c.journal.holdsReplies || t.Strict
 	case TaskNone, TaskStart, TaskFailReplies:
 	}
 	return t
@@ -101,6 +113,8 @@ func (c *Controller) finish(t Task) {
 		c.startup = takingRole
 	case TaskFailReplies:
 		c.journal.holdsReplies = c.journal.term != 0
+	case TaskSwitch:
+		c.journal.holdsReplies = t.Strict
 	case TaskDrain:
 		c.handover.drained = t.Pause
 	case TaskResume:

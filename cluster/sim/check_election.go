@@ -98,14 +98,15 @@ func (c *checker) takeoverProposed(shard bus.ShardID, p *proc, key int, val uint
 
 // objection returns why the write must survive, or "".
 func (l loss) objection() string {
-	why, strict := l.winner.round.reason, l.w.p.Strict
+	why, strict := l.winner.round.reason, l.winner.electsStrictly()
 	if why == bus.VoteTakeover || why == bus.VoteForce && !strict {
 		return ""
 	}
 	if l.write.committed && l.intact(l.winner, l.base) {
 		return "although it is in the in-sync set"
 	}
-	unreplicated := !strict && slices.ContainsFunc(l.w.procs, l.lagged)
+	acknowledgedAsync := !l.w.p.Strict && !l.write.committed
+	unreplicated := (!strict || acknowledgedAsync) && slices.ContainsFunc(l.w.procs, l.lagged)
 	for _, q := range l.w.replicasOf(l.winner) {
 		if !l.survives(q) || l.unordered(q) {
 			continue
@@ -152,7 +153,7 @@ func (l loss) givesUpCache(q *proc) bool {
 	if announced && q.files.snapshot.holds(l.write) || l.write.at < max(l.moved[shard].at, l.regrouped[shard]) {
 		return false
 	}
-	return !l.w.p.Strict && q.isCache() && !l.couldWin(q) && l.winner.data.marker.Shard == shard &&
+	return !l.winner.electsStrictly() && q.isCache() && !l.couldWin(q) && l.winner.data.marker.Shard == shard &&
 		slices.ContainsFunc(l.w.procs, func(r *proc) bool { return r != q && l.endsBeforeWrite(r) })
 }
 
@@ -175,7 +176,7 @@ func (l loss) survives(q *proc) bool {
 // intact reports whether q is a member of the set of rec that has lost nothing since it joined.
 func (c *checker) intact(q *proc, rec *bus.Rec) bool {
 	x := bus.NewMember(q.id, q.insp.Inc)
-	return rec.Has(x) && c.holder(x) == q && (c.w.p.Strict || x == rec.Primary || q.syncedLife == q.life)
+	return rec.Has(x) && c.holder(x) == q && (q.cfg.Strict || x == rec.Primary || q.syncedLife == q.life)
 }
 
 // lagged reports whether q is an async replica that may take over although the write had not reached it.
@@ -213,12 +214,12 @@ func (l loss) silent(q *proc) bool {
 // needed reports whether a shard without an intact copy waits for q without a limit.
 func (l loss) needed(q *proc) bool {
 	member := slices.ContainsFunc(l.base.ISR, func(x bus.Member) bool { return x.ID == q.id })
-	switch p := &l.w.p; {
+	switch p, strict := &l.w.p, l.winner.electsStrictly(); {
 	case l.winner.data.marker.Marker.Epoch < q.keepsFor: // with the successor's marker, the winner has all that q handed over
 		return true
-	case p.Strict && l.base.IsAbsent(q.id): // later writes were acknowledged with one copy less
+	case strict && l.base.IsAbsent(q.id): // later writes were acknowledged with one copy less
 		return l.write.offset <= l.base.Absent.Floor.Offset
-	case p.Strict:
+	case strict:
 		return member
 	default:
 		return p.MaxDataAge > 0 && q.id == l.base.Primary.ID

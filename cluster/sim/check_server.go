@@ -94,12 +94,12 @@ func (a *replyAudit) levelOf(q request) level {
 }
 
 // sent checks a reply as it leaves.
-func (a *replyAudit) sent(l level) {
+func (a *replyAudit) sent(l level, strict bool) {
 	w := a.p.w
 	if w.p.FsyncAlways && a.synced < l.local {
 		w.violated(replyBeforeLevel, "%s reveals its journal up to %d, and has synced %d", a.p, l.local, a.synced)
 	}
-	if !w.p.Strict {
+	if !strict {
 		return
 	}
 	a.settle()

@@ -27,6 +27,7 @@
 //   - operate.go, availability.go: random maintenance and its invariants
 //   - harsh.go: slow disks, long loads, partial partitions, rollbacks and clones during maintenance
 //   - outage.go: outages of a shard or of all nodes, and an upgrade from files without markers
+//   - modes.go: switches of the consistency mode
 //   - steer.go: faults at moments of change
 //   - seeded.go: nodes with cluster-seeds, which form and heal their cluster by themselves
 //   - shrink.go: minimizing a failure
@@ -79,6 +80,8 @@
 //	32     After healing, all nodes have the same shared state, and a change succeeds.
 //	33     An owner ends the waits of a failed entry node within 2 T. After healing, no link ends.
 //	34     A replica never reports a key as missing to a reader if the key exists throughout.
+//
+// While modes switch, each reply is judged by the mode of its node when it leaves, and each election by the mode of its winner.
 //
 // Machine.Check also runs after each step. 4, 10, 21, 26 and 27 do not cover a committed write that 20
 // lets an election give up. After quorum recovery, the invariants hold

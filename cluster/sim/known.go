@@ -66,7 +66,7 @@ func (w *World) waitsForJoin(shard bus.ShardID) (tooLate bool) {
 // one reaches the real floor. They wait for a stopped node that is neither a member nor a keeper.
 func (w *World) waitsAtInheritedFloor(shard bus.ShardID) bool {
 	rec, floor, marker := w.check.newest[shard], w.check.floors[shard], w.check.renewals[shard]
-	if !w.p.Strict || floor.Offset == 0 || marker.Epoch != rec.Epoch || marker.Compare(floor.Marker) <= 0 {
+	if !w.procs[0].cfg.Strict || floor.Offset == 0 || marker.Epoch != rec.Epoch || marker.Compare(floor.Marker) <= 0 {
 		return false
 	}
 	reachesFloor := false

@@ -137,7 +137,7 @@ func (d *dataset) connect(y *proc) {
 		return
 	}
 	w.counts.Fulls++
-	if w.p.InPlace && w.p.Strict && !d.empty() {
+	if w.p.InPlace && p.cfg.Strict && !d.empty() {
 		d.discard()
 	} else {
 		d.fullSync(l)
@@ -197,7 +197,7 @@ func (d *dataset) awaitBase(l *feed) {
 	if !d.baseless && !d.damaged {
 		p.saveNow()
 	}
-	if p.w.p.Strict && !p.w.p.ablateBase {
+	if p.cfg.Strict && !p.w.p.ablateBase {
 		p.admin(core.Admin{Kind: core.AdminDiscard})
 	}
 	d.baseless = p.up
@@ -296,7 +296,7 @@ func (d *dataset) ack(l *feed) {
 	offset, member := d.offset, bus.NewMember(d.p.id, d.p.view.Incarnation)
 	promised := d.slowRead.intake.Promised()
 	l.ackedAs = member.Inc
-	l.ackLost = d.baseless && w.p.Strict && !w.p.ablateBase
+	l.ackLost = d.baseless && d.p.cfg.Strict && !w.p.ablateBase
 	if l.ackLost {
 		return
 	}

@@ -45,7 +45,8 @@ type Params struct {
 	MeshLimit              int
 	FaultEvery             core.Mono
 	On                     [faultKinds]bool // the fault kinds of this seed
-	Strict                 bool             // no acknowledged write is lost
+	Strict                 bool             // every node is in strict mode throughout, so no acknowledged write is lost
+	switchModes            bool             // the nodes switch their consistency mode at random; excludes Strict
 	MinCopies              int              // cluster-strict-min-in-sync
 	FsyncAlways            bool             // replies wait for an fsync
 	InPlace                bool             // a full sync throws the old data away first

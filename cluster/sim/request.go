@@ -92,8 +92,8 @@ func (s *server) routingTable() *route.Table {
 	if s.routes == nil || s.routedBy != v && !s.routes.Matches(v) {
 		s.routeChanges++
 		s.routes = route.New(v, route.Options{
-			Host:   func(n *topology.Node) string { return n.IP },
-			Strict: s.p.w.p.Strict, Leads: s.commits.Holding, ReplicaReads: func() bool { return false },
+			Host:  func(n *topology.Node) string { return n.IP },
+			Leads: s.commits.Leads, ReplicaReads: func() bool { return false },
 		})
 	}
 	s.routedBy = v
@@ -125,12 +125,13 @@ func (s *server) execute(q request) {
 	val, moves, level := s.d.kv[q.key], w.check.moves[q.key], s.audit.levelOf(q)
 	replied, last, revealed := w.ordinary(q.key, found, val), s.d.last, level.total-s.d.shift
 	r := reply{need: max(s.marks[q.key], s.commits.Least()), send: func() {
-		s.audit.sent(level)
+		strict := s.repliesStrictly()
+		s.audit.sent(level, strict)
 		replied()
 		if q.write {
 			last.acknowledged = true
 		}
-		if v.VoterVer > 0 && w.p.Strict {
+		if v.VoterVer > 0 && strict {
 			last.commit(revealed)
 			w.check.told(p, v.Shard, v.VoterVer, q.key, val, moves)
 		}

@@ -72,6 +72,9 @@ func play(pl Plan, traced bool) *World {
 	for _, f := range pl.Faults {
 		w.at(f.At, func() { w.strike(f) })
 	}
+	if w.p.switchModes {
+		w.switchModes(stream(pl.Seed, forModes))
+	}
 	if w.p.Migrations {
 		w.runMigrations(stream(pl.Seed, forMigrations), w.now+pl.Length)
 	}
@@ -359,7 +362,7 @@ func (p *Params) healLimit() core.Mono {
 
 // rewriteLimit is how long a replica may wait for the base of its AOF, behind a running rewrite; see awaitBase.
 func (p *Params) rewriteLimit() core.Mono {
-	return core.Mono(b2i(p.Strict && p.FsyncAlways && p.persistence != memoryOnly)) * 2 * p.saveMax
+	return core.Mono(b2i((p.Strict || p.switchModes) && p.FsyncAlways && p.persistence != memoryOnly)) * 2 * p.saveMax
 }
 
 // coldLimit is what a shard needs longer whose last set nobody has survived in.

@@ -65,7 +65,7 @@ func newServer(p *proc) *server {
 		s.files = &shard.Position{ID: d.replid, Offset: d.offset - d.unmarked, Marker: d.marker}
 	}
 	d.boot()
-	cfg := shard.Config{Cluster: true, Strict: w.p.Strict, ReadOnly: true, Files: s.files, Recovery: shard.Recovery{Complete: p.settled}}
+	cfg := shard.Config{Cluster: true, Strict: p.cfg.Strict, ReadOnly: true, Files: s.files, Recovery: shard.Recovery{Complete: p.settled}}
 	s.ctl = shard.Ablated{Controller: shard.New(cfg), Off: w.p.ablateShard}
 	s.state, s.commits, s.audit = s.ctl.State(), commit.NewState(d), newReplyAudit(p)
 	s.commits.SetMinCopies(w.p.MinCopies)
@@ -195,6 +195,12 @@ func (s *server) perform(t shard.Task) {
 	case shard.TaskFailWrites:
 		s.failReplies()
 		s.commits.Excuse(t.Shortage)
+	case shard.TaskSwitch:
+		if t.Strict {
+			s.commits.Hold(d.lastWrite, s.barrier)
+		} else {
+			s.commits.EndHold()
+		}
 	case shard.TaskResume:
 		s.writeMarks(s.p.view)
 	case shard.TaskNone, shard.TaskDrain, shard.TaskEndRestore:
@@ -209,14 +215,16 @@ func (s *server) reportJournal() { s.step(shard.Journal{Relaying: s.d.relaying, 
 func (s *server) lead() {
 	s.d.ownMarker = false
 	s.audit.beginTerm()
-	if !s.p.w.p.Strict {
+	if s.state.Strict {
+		s.commits.Lead(s.barrier)
+	} else {
 		s.commits.Lead(nil)
-		return
 	}
-	s.commits.Lead(func() int64 {
-		s.d.append(op{key: -1})
-		return s.d.Need()
-	})
+}
+
+func (s *server) barrier() int64 {
+	s.d.append(op{key: -1})
+	return s.d.Need()
 }
 
 func (s *server) relay() {

@@ -155,6 +155,7 @@ func (c *Counts) add(o *Counts) {
 	c.Partials += o.Partials
 	c.ColdStarts += o.ColdStarts
 	c.Waits += o.Waits
+	c.Switches += o.Switches
 	c.regroupings += o.regroupings
 	c.movedKeys += o.movedKeys
 	c.endedWaits += o.endedWaits

@@ -40,7 +40,7 @@ func (d *dataset) stepSlowRead() {
 func (d *dataset) promiseReceived(l *feed) {
 	read, p := &d.slowRead, &d.p.w.p
 	received := d.offset + int64(len(read.queue)+len(l.received))
-	if read.intake.Promise(read.intake.Batch(), received, replication.Copy{Strict: p.Strict, Durable: p.FsyncAlways, Current: true}) {
+	if read.intake.Promise(read.intake.Batch(), received, replication.Copy{Strict: d.p.cfg.Strict, Durable: p.FsyncAlways, Current: true}) {
 		read.queue, l.received = append(read.queue, l.received...), nil
 		d.ack(l)
 	}

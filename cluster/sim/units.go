@@ -232,7 +232,7 @@ func (u *unitShard) Commit(d txn.Durability, done func()) {
 			u.after(s.p.w.p.T/20, leased)
 		}
 	}
-	if d == txn.Visible && !s.p.w.p.Strict {
+	if d == txn.Visible && !s.state.Strict {
 		u.after(0, done)
 		return
 	}

@@ -57,6 +57,7 @@ const (
 	forMigrations uint64 = 1 << 32
 	forUnits      uint64 = 1 << 31 // and the next four
 	forShared     uint64 = 1 << 30
+	forModes      uint64 = 1 << 29
 	forReaders    uint64 = 1 << 34 // + index<<16 + life
 	forServers    uint64 = 1 << 33 // + index<<16 + life
 )
@@ -130,6 +131,7 @@ type Counts struct {
 	Handoffs, Inherited                                                                                 uint64 // atomic migrations that were chosen, and that a cleaner resolved
 	InDoubt                                                                                             uint64 // held replies that were failed
 	Units, UnitsInDoubt, InheritedIntents, Histories, ValidatedReads                                    uint64 // of cross-shard units
+	Switches                                                                                            uint64 // of one node's consistency mode
 	ColdStarts, Waits                                                                                   uint64 // candidates that were not intact, and outages in which a shard waited for a node
 	Bytes                                                                                               uint64
 	Virtual                                                                                             core.Mono

@@ -196,6 +196,8 @@ type View struct {
 
 	// FeatureLevel is the lowest level of any member, including members that are down.
 	FeatureLevel bus.FeatureLevel
+	// Strict is this node's cluster-consistency.
+	Strict bool
 	// Endpoints counts the members with Node.Endpoint.
 	Endpoints int
 }

@@ -45,6 +45,8 @@ type Options struct {
 	// NowMs is the time of day in Unix milliseconds, for what is run behind a call and cannot know
 	// how long that took. nil: the system's.
 	NowMs func() int64
+	// ReplicaEvicted, if not nil, is called with a stripe held when a replica has evicted a key.
+	ReplicaEvicted func()
 	// LazyExpire and LazyEvict say that expired and evicted keys leave as UNLINK instead of DEL
 	// (lazyfree-lazy-expire, lazyfree-lazy-eviction). nil: DEL.
 	LazyExpire, LazyEvict func() bool
@@ -109,6 +111,7 @@ type Dispatcher struct {
 	workers  []*worker // one per loop
 
 	lazyExpire, lazyEvict func() bool
+	replicaEvicted        func()
 
 	auditor     Auditor
 	administers []bool // by command ID; see Auditor.Administers
@@ -236,7 +239,7 @@ func New(o Options) *Dispatcher {
 	if d.denied = o.Denied; d.denied == nil {
 		d.denied = func(*session.Session, acl.Denial) {}
 	}
-	d.lazyExpire, d.lazyEvict = o.LazyExpire, o.LazyEvict
+	d.lazyExpire, d.lazyEvict, d.replicaEvicted = o.LazyExpire, o.LazyEvict, o.ReplicaEvicted
 	d.blocked = blocking.NewIndex(o.Store, blocking.Counters{
 		Clients: &d.Stats.Blocked, WithTimeout: &d.Stats.BlockedInTime, Keys: &d.Stats.BlockingKeys, KeysOnDelete: &d.Stats.BlockingKeysOnNoKey,
 	})

@@ -97,6 +97,9 @@ func (w keeperHost) Evict(db int, key []byte) (gone, allowed bool) {
 	e.Off = !w.d.sink.Active()
 	if gone = w.txn.Evict(key); gone {
 		w.d.Stats.Evicted.Inc()
+		if f := w.d.replicaEvicted; f != nil && w.d.gates.View() != store.ViewPrimary {
+			f()
+		}
 		e.Append(db, w.d.evictWord(), key)
 		w.note(command.EventEvicted, "evicted", db, key)
 	}

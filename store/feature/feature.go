@@ -15,6 +15,8 @@ const (
 	Floor Level = 5
 	// BelowFloor completes a sentence about a node that is not at that level.
 	BelowFloor = "runs a release before 0.10.0; " + UpgradeAdvice
+	// Release012 is the level of the features that release 0.12.0 adds.
+	Release012 Level = 6
 	// Latest is the level of this release, and of a standalone server.
-	Latest Level = 5
+	Latest = Release012
 )

@@ -22,7 +22,7 @@ const (
 
 // Register adds the handlers to an endpoint. strict says that a failover loses no acknowledged write. flushed follows a flush of
 // database 0.
-func Register(e *endpoint.Endpoint, view func() *topology.View, strict bool, flushed func(context.Context) error, groups GroupCommits) {
+func Register(e *endpoint.Endpoint, view func() *topology.View, flushed func(context.Context) error, groups GroupCommits) {
 	all := handlers{
 		{Place: dist.AnyShard, Merge: dist.Same}:              onAnyShard,
 		{Place: dist.AllSlots, Merge: dist.Same}:              afterFlush(flushed).flush,
@@ -50,8 +50,8 @@ func Register(e *endpoint.Endpoint, view func() *topology.View, strict bool, flu
 	for strategy, h := range all {
 		e.Handle(strategy, h)
 	}
-	e.Handle(endpoint.Strategy{Place: dist.WrittenShards, Merge: dist.Min}, waiter{strict, endpoint.Reply(":0\r\n")}.wait)
-	e.Handle(endpoint.Strategy{Place: dist.WrittenShards, Merge: dist.MinEach}, waiter{strict, endpoint.Reply("*2\r\n:0\r\n:0\r\n")}.wait)
+	e.Handle(endpoint.Strategy{Place: dist.WrittenShards, Merge: dist.Min}, waiter{view, endpoint.Reply(":0\r\n")}.wait)
+	e.Handle(endpoint.Strategy{Place: dist.WrittenShards, Merge: dist.MinEach}, waiter{view, endpoint.Reply("*2\r\n:0\r\n:0\r\n")}.wait)
 	e.Intercept(func(u *endpoint.Unit) endpoint.Handler { return all.forTransaction(u, view().Size) })
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/endpoint"
+	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 )
 
@@ -17,7 +18,7 @@ const errWritesInDoubt resp.Error = "INDOUBT A failover may have lost earlier wr
 
 // waiter implements WAIT and WAITAOF, which reply with the lowest counts of the shards that the client has written to.
 type waiter struct {
-	strict      bool
+	view        func() *topology.View
 	unconfirmed endpoint.Reply // the reply in which all counts are 0
 }
 
@@ -34,12 +35,12 @@ func (w waiter) wait(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, 
 	if len(written) > 0 {
 		shards = slices.DeleteFunc(shards, func(s endpoint.Shard) bool { return written[s.ID] == nil })
 	}
-	call := u.Call()
+	strict, call := w.view().Strict, u.Call()
 	call.Idempotent = true
 	var mu sync.Mutex
 	histories := map[bus.ShardID]history{} // of the primaries that have answered; guarded by mu
 	replies, err := each(shards, func(s endpoint.Shard) (endpoint.Reply, error) {
-		if w.strict || written[s.ID] == nil {
+		if strict || written[s.ID] == nil {
 			return c.ToSlot(ctx, s.Slot, call)
 		}
 		reply, h, ok := waitOnShard(ctx, c, s.ID, call)
@@ -54,7 +55,7 @@ func (w waiter) wait(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, 
 	if err != nil {
 		return err
 	}
-	if !w.strict {
+	if !strict {
 		// The writes to a shard that has no slots any more can no longer be checked.
 		next := endpoint.Writes{InDoubt: slices.ContainsFunc(retired, func(w endpoint.Write) bool { return w.ReplID == "" })}
 		for id, list := range written {

@@ -32,7 +32,7 @@ type inSyncSet struct {
 
 	// The other fields apply to strict mode only.
 	minCopies  int
-	holding    bool  // replies wait for the set; true from Lead until EndHold
+	holding    bool  // replies wait for the set; true from Lead or Hold until EndHold
 	least      int64 // see State.Least
 	acked      int64 // offset that all members have acknowledged in this term, or -1
 	replicated int64 // acked as a total
@@ -88,9 +88,25 @@ func (s *State) SetMinCopies(n int) {
 // Holding reports whether replies are subject to the in-sync set.
 func (s *State) Holding() bool { return s.set.holding }
 
-// EndHold stops holding replies for the in-sync set after a demotion. The caller must first replace the held
-// replies with errors, because the next Advance releases them.
-func (s *State) EndHold() { s.set.holding, s.set.least = false, NoWait }
+// Hold switches an async primary to strict mode. As after Lead, no data is served until the in-sync set has acknowledged the barrier.
+// lastWrite is as in Floor. The caller must exclude writers.
+func (s *State) Hold(lastWrite int64, barrier func() int64) {
+	if s.set.holding {
+		return
+	}
+	s.floor = floor{max(lastWrite, 0), lastWrite} // clients were told of these writes
+	s.set.begin()
+	s.set.least = barrier()
+}
+
+// EndHold stops holding replies for the in-sync set, so the next Advance releases them. After a demotion, the caller must first
+// replace them with errors.
+func (s *State) EndHold() {
+	if z := &s.set; z.holding {
+		// A new member still needs every write that strict mode has committed.
+		z.holding, z.least, z.acked, z.exposed = false, NoWait, 0, s.journal.Offset()
+	}
+}
 
 // Alone reports whether this node commits without any replica.
 func (s *State) Alone() bool { return s.set.alone() }
@@ -112,9 +128,9 @@ func (s *State) Excuse(id uint64) {
 	}
 }
 
-// Lag returns how many bytes the slowest member has not acknowledged, and the number of members.
+// Lag returns how many bytes the slowest member of a strict primary has not acknowledged, and the number of members.
 func (s *State) Lag() (bytes int64, members int) {
-	if s.following {
+	if s.following || !s.set.holding {
 		return 0, 0
 	}
 	return s.journal.Offset() - max(s.set.acked, 0), len(s.set.required.Members)

@@ -62,6 +62,7 @@ type State struct {
 	journal Journal // immutable
 
 	following bool // the journal relays a primary's stream
+	leading   bool // from Lead until Follow
 	fsync     bool // replies wait for the fsync
 	disk      Disk
 	synced    int64 // total up to which replies need not wait for the disk
@@ -83,7 +84,7 @@ func NewState(j Journal) *State {
 // barrier is nil in async mode. In strict mode it appends a no-op and returns Journal.Need. The node may hold writes
 // that its predecessor never committed, so no data is served until the in-sync set has acknowledged that no-op.
 func (s *State) Lead(barrier func() int64) {
-	s.following = false
+	s.following, s.leading = false, true
 	s.set.exposed, s.set.reported.Caught = s.journal.Offset(), 0
 	s.SetMarker(s.journal.Offset())
 	if barrier != nil {
@@ -95,7 +96,10 @@ func (s *State) Lead(barrier func() int64) {
 
 // Follow records that the journal relays. All waits fail with ErrDemoted. In strict mode, replies that are
 // held stay held until EndHold.
-func (s *State) Follow() { s.following = true }
+func (s *State) Follow() { s.following, s.leading = true, false }
+
+// Leads reports whether the state is that of a primary's term, or still holds the replies of the last one.
+func (s *State) Leads() bool { return s.leading || s.set.holding }
 
 // SetFsync sets whether replies wait for the fsync.
 func (s *State) SetFsync(on bool) { s.fsync = on }

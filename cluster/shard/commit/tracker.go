@@ -28,6 +28,7 @@ type Tracker struct {
 
 	// Copies for the request path, written under mu.
 	repliesWait, fsync, holding, alone atomic.Bool
+	leads                              atomic.Bool
 	least, released                    atomic.Int64
 	awaitsWrite                        atomic.Bool // some waiter has the level Written
 
@@ -59,6 +60,7 @@ func (t *Tracker) advance(change func(*State)) []*Waiter {
 	publish(&t.repliesWait, s.RepliesWait())
 	publish(&t.fsync, s.fsync)
 	publish(&t.holding, s.Holding())
+	publish(&t.leads, s.Leads())
 	publish(&t.alone, s.Alone())
 	if t.least.Load() != s.Least() {
 		t.least.Store(s.Least())
@@ -181,6 +183,11 @@ func (t *Tracker) SetMinCopies(n int) { t.update(func(s *State) { s.SetMinCopies
 // Excuse calls State.Excuse.
 func (t *Tracker) Excuse(id uint64) { t.update(func(s *State) { s.Excuse(id) }) }
 
+// Hold calls State.Hold.
+func (t *Tracker) Hold(lastWrite int64, barrier func() int64) {
+	t.update(func(s *State) { s.Hold(lastWrite, barrier) })
+}
+
 // EndHold calls State.EndHold.
 func (t *Tracker) EndHold() { t.update((*State).EndHold) }
 
@@ -210,6 +217,9 @@ func (t *Tracker) Fsync() bool { return t.fsync.Load() }
 
 // Holding is State.Holding. It takes no lock.
 func (t *Tracker) Holding() bool { return t.holding.Load() }
+
+// Leads is State.Leads. It takes no lock.
+func (t *Tracker) Leads() bool { return t.leads.Load() }
 
 // Alone is State.Alone. It takes no lock.
 func (t *Tracker) Alone() bool { return t.alone.Load() }

@@ -19,11 +19,9 @@ type Options struct {
 	Host func(*topology.Node) string
 	// ChannelsDown reports whether shard channels are served while the cluster is down. It may be nil.
 	ChannelsDown func() bool
-	// Strict selects strict mode, which needs Leads and ReplicaReads.
-	Strict bool
-	// Leads reports whether the commit path has taken up the role of a primary.
+	// Leads reports whether the commit path has taken up the role of a primary. Only strict mode calls it.
 	Leads func() bool
-	// ReplicaReads reports whether a replica may answer reads after READONLY.
+	// ReplicaReads reports whether a replica may answer reads after READONLY. Only strict mode calls it.
 	ReplicaReads func() bool
 }
 
@@ -39,6 +37,7 @@ type Table struct {
 	serving   bool
 	expired   bool // topology.View.LeaseExpired
 	readsDown bool
+	strict    bool
 	opened    slot.Set
 	mine      slot.Set // the slots whose owner is me; unlike owner, it is small enough to stay in the cache
 	giving    *topology.Giving
@@ -58,7 +57,7 @@ type ask struct {
 // New builds the table of v. Commands on withheld slots get TRYAGAIN, because a pending command needs those slots to stay empty.
 func New(v *topology.View, opt Options, withheld ...*slot.Set) *Table {
 	r := &Table{opt: opt, view: v, owner: v.Owner, me: uint16(v.Me), primary: topology.NoOwner,
-		up: v.State == topology.StateOK, serving: v.Serving, expired: v.LeaseExpired, readsDown: v.ReadsWhenDown,
+		up: v.State == topology.StateOK, serving: v.Serving, expired: v.LeaseExpired, readsDown: v.ReadsWhenDown, strict: v.Strict,
 		opened: v.Opened, giving: v.Giving}
 	if r.owner == nil {
 		r.owner = noOwners()
@@ -147,7 +146,7 @@ func (r *Table) Matches(v *topology.View) bool {
 	o := r.view
 	if o.Me != v.Me || o.State != v.State || o.Serving != v.Serving || o.LeaseExpired != v.LeaseExpired || o.ReadsWhenDown != v.ReadsWhenDown ||
 		o.Role != v.Role || o.Primary != v.Primary || o.Opened != v.Opened || o.Giving != v.Giving || !slices.Equal(o.OpenSlots, v.OpenSlots) ||
-		!slices.Equal(o.PrimaryOpen, v.PrimaryOpen) || len(o.Nodes) != len(v.Nodes) {
+		!slices.Equal(o.PrimaryOpen, v.PrimaryOpen) || len(o.Nodes) != len(v.Nodes) || o.Strict != v.Strict {
 		return false
 	}
 	if o.Owner != v.Owner && (o.Owner == nil || v.Owner == nil || *o.Owner != *v.Owner) {
@@ -197,7 +196,7 @@ func (r *Table) Route(q *command.RouteQuery, lease core.Mono) command.Verdict {
 	if owner == r.me {
 		return r.leased(q, lease, command.Verdict{})
 	}
-	if q.ReadOnly && !q.Write && owner == r.primary && (!r.opt.Strict || r.opt.ReplicaReads()) {
+	if q.ReadOnly && !q.Write && owner == r.primary && (!r.strict || r.opt.ReplicaReads()) {
 		if len(r.asks) > 0 { // a key that is missing from a migrating slot may be on the target
 			v, _ := r.Open(true, q)
 			return v
@@ -254,12 +253,12 @@ func (r *Table) Open(mine bool, q *command.RouteQuery) (command.Verdict, bool) {
 // its queued commands.
 func (r *Table) leased(q *command.RouteQuery, lease core.Mono, v command.Verdict) command.Verdict {
 	if r.serving && core.Mono(q.Mono) < lease {
-		if r.opt.Strict && !r.opt.Leads() {
+		if r.strict && !r.opt.Leads() {
 			return command.Verdict{Kind: command.Refuse, Err: resp.ErrClusterDown} // a moment after the election
 		}
 		return v
 	}
-	if r.opt.Strict {
+	if r.strict {
 		lacksOnlyTheLease := (r.serving || r.expired) && r.opt.Leads()
 		if r.readsDown && !q.Write && lacksOnlyTheLease {
 			return v

@@ -85,7 +85,6 @@ type ownCopy struct {
 	cfg    *config.Config
 	store  *store.Store
 	stream *journal.Stream
-	strict bool
 	ready  func() bool
 }
 
@@ -112,9 +111,7 @@ func (o *ownCopy) Groups() (epoch uint32, changing bool) {
 	return o.store.GroupsEpoch(), changing
 }
 
-func (o *ownCopy) ReplicaReads() bool {
-	return !o.strict || o.cfg.Now().ClusterStrictReplicaReads == config.ReplicaReadsStale
-}
+func (o *ownCopy) ReplicaReads() bool { return allowsReplicaReads(o.cfg.Now()) }
 
 // singleShard reports whether a unit of an endpoint client may use any keys. An export copies the effects on some slots only, so
 // it cannot handle such a unit.

@@ -79,7 +79,6 @@ type Deps struct {
 type Mode struct {
 	// Immutable.
 	Deps
-	strict     bool
 	agent      *clusterAgent
 	wire       *wire
 	tickets    *identity.Tickets
@@ -118,13 +117,13 @@ type requestPath struct {
 // New builds the components and opens the cluster state file. It starts no goroutine.
 func New(d Deps) (*Mode, error) {
 	v, a := d.Config.Now(), &clusterAgent{groups: d.Store.Groups}
-	c := &Mode{Deps: d, strict: host.IsStrict(v), agent: a}
+	c := &Mode{Deps: d, agent: a}
 	c.wire = newWire(d.Log, a)
 	c.tickets = identity.New(identityHost{d.Config, a, d.ACL, pubLinks{c.wire}, d.EnforceACL, d.SavedShared.overlay})
 	c.dials = &dialFailures{Env: d.Env, view: c.View, since: map[bus.NodeID]time.Time{}}
 	dialer := memberDialer{d.Config, d.TLS, c.tickets, c.dials}
 	c.shared = newSharedState(d.Env, d.SavedShared, a, pubLinks{c.wire}, d.Shard.Filling)
-	data := &ownCopy{d.Config, d.Store, d.Repl.Stream, c.strict, c.servesReaders}
+	data := &ownCopy{d.Config, d.Store, d.Repl.Stream, c.servesReaders}
 	c.endpoint = newEndpoint(d.Env, a, dialer, c.shared.mayForward, func() *relay { return c.relay }, data, d.Scripts)
 	c.relay = newRelay(a, pubLinks{c.wire}, d.Shard, c.endpoint, c.shared.receive, c.tickets)
 	c.crossShard = crossshard.New(&crossShardNode{
@@ -148,7 +147,7 @@ func New(d Deps) (*Mode, error) {
 		return nil, err
 	}
 	c.joinSearch()
-	gather.Register(c.endpoint, a.View, c.strict, c.Search.DropAll, c.groups.Commits)
+	gather.Register(c.endpoint, a.View, c.Search.DropAll, c.groups.Commits)
 	c.shared.handle(c.endpoint)
 	crossSlot := crossSlotHandler{c.crossShard, d.ACL, c.relay.census, &c.groups.Advisor, d.Log, d.Slowlog}
 	c.endpoint.HandleCrossSlot(crossSlot.serve)

@@ -15,7 +15,7 @@ import (
 func (c *Mode) moverCluster() *migrate.Cluster {
 	var deniedAt atomic.Pointer[time.Time] // when an ACL refusal was last logged
 	return &migrate.Cluster{
-		Ledger: c.ledger, View: c.agent.View, Strict: c.strict,
+		Ledger: c.ledger, View: c.agent.View,
 		Commit: func(ctx context.Context) bool {
 			return c.Commits.Wait(ctx, commit.Committed) == nil && c.agent.leased()
 		},

@@ -29,7 +29,8 @@ func (c *Mode) agentOptions() agent.Options {
 	return agent.Options{
 		Dir: v.Dir, File: v.ClusterConfigFile, DataPresent: c.DataPresent, Disk: c.Disk,
 		DataComplete: c.Recovery.Complete, RestoredFrom: c.Recovery.RestoredFrom, LedIn: c.Recovery.LedIn,
-		Core: coreConfig(v, host.RandomUint64()), Endpoint: preferredEndpoint(v), Strict: c.strictAgent(), InSync: c.require,
+		Core: coreConfig(v, host.RandomUint64()), Endpoint: preferredEndpoint(v), InSync: c.require,
+		Leads: c.Commits.Leads, ReplicaReads: func() bool { return allowsReplicaReads(c.Config.Now()) },
 		Pulse: c.Pulse.Hear(), Rerouted: c.reroute, ChannelsDown: func() bool { return c.Config.Now().ClusterAllowPubsubshardWhenDown },
 		Publishing: c.takeView, Rerouting: c.transfers.SetView, Tombstones: c.ledger.Tombstones, Conflict: c.slotConflict,
 		Local: c.localReport, Events: c.clusterEvents, Removed: c.formation.removed,
@@ -166,6 +167,12 @@ func (c *Mode) Perform(t shard.Task) {
 		c.disp.Fence(time.Now().UnixMilli())
 		c.failWaitingReplies("too few replicas were in sync")
 		c.Commits.Excuse(t.Shortage)
+	case shard.TaskSwitch:
+		if t.Strict {
+			c.Repl.HoldReplies()
+		} else {
+			c.Commits.EndHold()
+		}
 	default:
 		panic(fmt.Sprintf("node: unknown role task %d", t.Kind))
 	}

@@ -18,7 +18,7 @@ func (c *Mode) joinSearch() {
 		Endpoint: c.endpoint, View: c.agent.View, NextView: c.agent.nextView.Load, Unconfirmed: c.ledger.UnconfirmedIn, Change: c.shared.changeIfWritable,
 		Frozen:      func() slot.Set { return c.disp.FrozenSlots() },
 		ScansWait:   func() bool { return c.disp.HasExclusiveHold() },
-		RepliesWait: func() bool { return c.strict || c.Commits.Fsync() },
+		RepliesWait: func() bool { return c.Shard.State().Strict || c.Commits.Fsync() },
 		RetryFor:    func() time.Duration { return endpointSettings(c.Config.Now()).RetryFor },
 		Users:       c.ACL,
 		Groups:      c.groups.Digest,

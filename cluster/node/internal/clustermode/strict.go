@@ -1,27 +1,19 @@
 package clustermode
 
 import (
-	"github.com/sextantdb/sextant/cluster/agent"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/store/stat"
 )
 
-func (c *Mode) strictAgent() *agent.Strict {
-	if !c.strict {
-		return nil
-	}
-	return &agent.Strict{
-		Leads:        c.Commits.Holding,
-		ReplicaReads: func() bool { return c.Config.Now().ClusterStrictReplicaReads == config.ReplicaReadsStale },
-	}
+// allowsReplicaReads reports whether a replica may answer reads after READONLY.
+func allowsReplicaReads(v *config.Values) bool {
+	return !host.IsStrict(v) || v.ClusterStrictReplicaReads == config.ReplicaReadsStale
 }
 
 // infoStrict is what INFO cluster tells besides.
 func (c *Mode) infoStrict(s *stat.Section) {
-	s.Text("cluster_consistency", "", c.Config.Now().ClusterConsistency.String)
-	if !c.strict {
-		return
-	}
+	s.Text("cluster_consistency", "", func() string { return c.Config.Now().ClusterConsistency.String() })
 	s.Int("strict_replicas", "replicas that must acknowledge a write before the reply", stat.Gauge, func() int64 {
 		_, members := c.Commits.Lag()
 		return int64(members)

@@ -16,6 +16,12 @@ var nodeSpecific = []string{
 	"proc-title-template", "replica-announce*", "replica-priority", "tls-*",
 }
 
+// sharedFrom sets the feature level that sharing d needs.
+func sharedFrom(level feature.Level, d *directive) *directive {
+	d.level = level
+	return d
+}
+
 // RefuseSharing returns the error for sharing a directive, given by its main name, in a cluster of the given feature level, or "".
 func (c *Config) RefuseSharing(name string, cluster feature.Level) resp.Error {
 	if cluster < c.byName[name].level {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/feature"
 	"github.com/sextantdb/sextant/store/value"
 )
 
@@ -725,9 +726,9 @@ func directives() []*directive {
 			"Bytes of Pub/Sub messages that may be queued for one peer before publishers wait; 0 is 8 MiB."),
 
 		// Sextant extensions.
-		choice("cluster-consistency", "", consistencyNames, "async", fixed|unlisted,
+		sharedFrom(feature.Release012, choice("cluster-consistency", "", consistencyNames, "async", mutable|unlisted,
 			func(v *Values) *Consistency { return &v.ClusterConsistency },
-			"When a write is acknowledged: once the primary has it (async), or once all in-sync replicas do (strict)."),
+			"When a write is acknowledged: once the primary has it (async), or once all in-sync replicas do (strict).")),
 		text("cluster-voters", "", "auto", fixed|unlisted, validVoters,
 			func(v *Values) *string { return &v.ClusterVoters },
 			"Only auto is supported: the cluster chooses its voters."),

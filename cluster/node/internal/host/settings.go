@@ -6,7 +6,7 @@ import (
 )
 
 // IsStrict reports cluster-consistency strict, in which clients see nothing that a failover could undo. core chooses the in-sync
-// set, and the commit tracker holds replies until its members have acknowledged. It cannot change while the node runs.
+// set, and the commit tracker holds replies until its members have acknowledged.
 func IsStrict(v *config.Values) bool { return v.ClusterConsistency == config.ConsistencyStrict }
 
 // PeerConfig returns the TLS settings and credentials for connections to other servers.
