@@ -7,7 +7,7 @@ import "slices"
 type AbsentMembers struct {
 	_struct bool `codec:",toarray"`
 	IDs     []NodeID
-	// Floor is the position of the primary's last committed write when it proposed the record.
+	// Floor is the position of the primary's last write when it proposed the record.
 	Floor Position
 }
 

@@ -7,16 +7,18 @@ import "github.com/sextantdb/sextant/bus"
 // could not take over, although it has every committed write.
 //
 // The primary therefore only lists the member as absent (bus.AbsentMembers). Commits still wait for it, so the first write removes it
-// like any late member.
+// like any late member. The shard must be idle, because the recorded position must cover every write for which the member has counted
+// as a copy, and a member can fail on the bus while it still acknowledges writes.
 
 // absentMembers returns the members that the next record must list as absent, and whether they differ from those in rec.
 func (l *leader) absentMembers(rec *bus.Rec) (ids []bus.NodeID, changed bool) {
 	if l.data.stat().Marker != l.marker() || l.inHandover() { // the floor is an offset after this primary's marker
 		return nil, false
 	}
+	idle := l.now-l.data.wroteAt >= l.t()/2
 	for _, x := range rec.ISR {
 		q := l.members.find(x.ID)
-		failed := l.cfg.Strict && q != nil && q != l.me && q.failed
+		failed := l.cfg.Strict && idle && q != nil && q != l.me && q.failed
 		stillAway := rec.IsAbsent(x.ID) && !l.dataSideReports(l.data.report.Caught, x)
 		absent := failed || stillAway
 		if absent {
@@ -30,7 +32,7 @@ func (l *leader) absentMembers(rec *bus.Rec) (ids []bus.NodeID, changed bool) {
 // proposeAbsent proposes the successor of rec that lists ids as absent.
 func (l *leader) proposeAbsent(rec *bus.Rec, ids []bus.NodeID) {
 	next := l.recordWith(rec, bus.NodeID{}, nil)
-	next.Absent = listAbsent(ids, bus.Position{Marker: l.marker(), Offset: l.data.report.Floor})
+	next.Absent = listAbsent(ids, bus.Position{Marker: l.marker(), Offset: l.data.report.LastWrite})
 	l.changeSet(rec, next)
 	for _, id := range ids {
 		if l.proposal.rec != nil && !rec.IsAbsent(id) {

@@ -190,6 +190,8 @@ type Local struct {
 	Shard bus.ShardID
 	// Floor is bus.LeaseReq.Floor.
 	Floor int64
+	// LastWrite is the offset after this primary's last write, whether or not that is committed.
+	LastWrite int64
 	// Marker is the last marker at or before Offset or, with Damaged, Lost.
 	Marker bus.ShardMarker
 	// Unsaved is true while this node keeps data files and they do not durably reach Marker.

@@ -26,6 +26,7 @@ type localData struct {
 // copyStatus is what this process has observed about the copy. It is volatile.
 type copyStatus struct {
 	fedAt   Mono   // when the primary's stream last arrived, or this node was last not a replica
+	wroteAt Mono   // when Local.LastWrite last changed
 	synced  bool   // this process has replicated or led its shard, and needs no full sync
 	tooOld  bool   // the age of the copy kept this node from standing at the last check
 	resumed bool   // see bus.StatResumed
@@ -104,6 +105,9 @@ func (d *localData) update(report Local, leased bool) {
 	}
 	old, now := d.report, d.ownCopy(report)
 	d.report = now
+	if now.LastWrite != old.LastWrite {
+		d.wroteAt = d.now
+	}
 	// Reports are samples. If the link came up and broke between two of them, only the change of Synced shows it.
 	streamed := now.LinkUp || now.Synced && !old.Synced
 	// LinkUp stays true for a while after the primary becomes unreachable, so also require progress or a responsive

@@ -137,3 +137,31 @@ func TestAbsentReplicaCountsAsACopyOnlyAfterItsReturn(t *testing.T) {
 	s.await("writes are admitted", func() bool { return s.copies() == 2 && s.primary.admitsWrites() })
 	s.write()
 }
+
+// A write that waits for the replica keeps the floor below an earlier write that both nodes have.
+func TestAbsentReplicaIsAwaitedForAWriteAboveTheFloor(t *testing.T) {
+	s := newIdleShard(t, func(p *Params) { p.persistence = savePoints })
+	s.primary.cfg.AckTimeout = 100 * s.w.p.T
+	s.primary.input(core.Input{Kind: core.InReconfig, Config: new(s.primary.cfg)})
+	s.w.run(s.w.p.T)
+	s.primary.saveNow()
+	older := s.primary.files
+	s.primary.poke() // the next report follows both writes
+	s.w.run(ms)
+	acknowledged := false
+	s.primary.srv.handle(request{write: true, answer: func(a answer) {
+		acknowledged, s.value = true, a.val
+		s.w.at(0, func() {
+			s.replica.crash(keepAll, 0, true)
+			s.primary.srv.handle(request{write: true, answer: func(answer) {}})
+		})
+	}})
+	s.await("the replica leaves the set", func() bool { return s.copies() == 1 })
+	require.True(t, acknowledged)
+	s.primary.files = older
+	s.primary.kill(false)
+	s.primary.start(false)
+	s.never("the primary serves", s.primary.serves)
+	s.replica.start(true)
+	s.awaitServing(s.replica)
+}

@@ -217,7 +217,7 @@ func (l loss) needed(q *proc) bool {
 	switch p, strict := &l.w.p, l.winner.electsStrictly(); {
 	case l.winner.data.marker.Marker.Epoch < q.keepsFor: // with the successor's marker, the winner has all that q handed over
 		return true
-	case strict && l.base.IsAbsent(q.id): // later writes were acknowledged with one copy less
+	case strict && l.base.IsAbsent(q.id) && l.write.fewerCopies: // as for a replica that is joining the set
 		return l.write.offset <= l.base.Absent.Floor.Offset
 	case strict:
 		return member

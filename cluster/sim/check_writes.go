@@ -26,6 +26,7 @@ type write struct {
 	offset int64  // in its primary's journal
 	voters uint64 // the version of the voter set that its primary knew
 
+	fewerCopies  bool // a required replica did not count as a copy when it was executed
 	acknowledged bool // to a client
 	committed    bool // a strict reply, a unit or a migration relies on it
 	givenUp      bool // by an election that was allowed to

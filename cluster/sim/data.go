@@ -218,6 +218,8 @@ func (d *dataset) append(o op) {
 	if o.key >= 0 || o.unit != nil {
 		d.p.srv.stampBefore(o)
 		o.write = &write{prev: d.last, count: d.last.length() + 1, op: o, at: d.p.w.now, offset: d.offset + 1}
+		set := d.p.srv.audit.set
+		o.write.fewerCopies = set.Sure < len(set.Members)
 		if v := d.p.view; v != nil {
 			o.write.voters = v.VoterVer
 		}

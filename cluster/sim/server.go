@@ -314,7 +314,7 @@ func (s *server) report() core.Local {
 	l := core.Local{
 		ReplID: d.replid, ReplID2: d.replid2, Second: d.second, Offset: d.offset - d.unmarked, Keys: d.keys,
 		Loading: d.loading, Synced: d.synced, Floor: s.commits.Floor(d.lastWrite), Marker: d.marker, Unsaved: s.unsaved(),
-		Cache: s.p.isCache(), Moving: d.inTransit() || s.shared != nil && s.shared.groups.moving(),
+		LastWrite: d.lastWrite, Cache: s.p.isCache(), Moving: d.inTransit() || s.shared != nil && s.shared.groups.moving(),
 	}
 	l.Promised = d.slowRead.intake.Promised()
 	files := s.p.files.snapshot

@@ -83,10 +83,10 @@ func (c *Mode) reroute(old, now *topology.View) {
 func (c *Mode) localReport() core.Local {
 	s := shard.Sample{Since: *c.Shard.State()}
 	if s.Since.Started {
-		st, l := c.Repl.Status(), &s.Local
+		st, lastWrite, l := c.Repl.Status(), c.Repl.Stream.LastWrite(), &s.Local
 		*l = core.Local{
 			Offset: st.Marker.Limit(st.Offset), Marker: c.Markers.Parse(st.Marker), Unsaved: c.Markers.Unsaved(),
-			Second: st.Second, Keys: c.Store.TotalKeys(), Floor: c.Commits.Floor(c.Repl.Stream.LastWrite()), Silent: core.Mono(c.StalledFor()),
+			Second: st.Second, Keys: c.Store.TotalKeys(), Floor: c.Commits.Floor(lastWrite), LastWrite: lastWrite, Silent: core.Mono(c.StalledFor()),
 			Loading: st.Loading, LinkUp: st.LinkUp, Synced: st.Synced, Diverged: st.Diverged, FullSync: st.Syncing || st.Reverted || c.Repl.Flushed(),
 		}
 		l.UnmarkedFiles, l.Attached, l.Handshaking, l.Promised = c.Markers.UnmarkedFiles(), st.Attached, st.Handshaking, st.Promised
