@@ -17,9 +17,12 @@ type Write struct {
 	// has looked the position up.
 	ReplID string
 	Offset int64
+	// Strict says that all the writes ran in strict mode, so a failover cannot have lost them.
+	Strict bool
 }
 
-// Writes is what WAIT must cover for a client. It has at most one Write with a position per shard, and one without per node.
+// Writes is what WAIT must cover for a client. It has at most one Write with a position per shard, and one without per node and
+// consistency mode.
 type Writes struct {
 	List []Write
 	// InDoubt says that a WAIT has found that writes may be lost, and that the client has not written since.
@@ -36,10 +39,13 @@ func (c *Client) SetWrites(w Writes) {
 
 // noteWrite records that a write may have run on a node.
 func (c *conn) noteWrite(n *topology.Node) {
-	w := &c.writes
+	w, strict := &c.writes, c.loop.view.Strict
 	w.InDoubt = false
-	if !slices.ContainsFunc(w.List, func(earlier Write) bool { return earlier.Node == n.ID && earlier.ReplID == "" }) {
-		w.List = append(w.List, Write{Shard: n.Shard, Node: n.ID, Epoch: n.Epoch})
+	covers := func(earlier Write) bool {
+		return earlier.Node == n.ID && earlier.ReplID == "" && earlier.Strict == strict
+	}
+	if !slices.ContainsFunc(w.List, covers) {
+		w.List = append(w.List, Write{Shard: n.Shard, Node: n.ID, Epoch: n.Epoch, Strict: strict})
 	}
 }
 

@@ -138,6 +138,26 @@ func TestSwitchToStrictHidesUnreplicatedWrites(t *testing.T) {
 	require.Error(t, err)
 }
 
+func TestWaitJudgesWritesByTheModeInWhichTheyRan(t *testing.T) {
+	t.Parallel()
+	for _, modes := range []struct{ before, after, want string }{{"strict", "async", "1"}, {"async", "strict", "0"}} {
+		t.Run(modes.before, func(t *testing.T) {
+			t.Parallel()
+			c := startCluster(t, 1, "--cluster-consistency", modes.before)
+			primary := c.Nodes[0]
+			replica, conn := c.ReplicaOf(primary), c.at(1).Dial()
+			defer conn.Close()
+			c.Await("the replica is in sync", func() bool { return primary.ClusterInfo("in_sync") == "2" })
+			require.Equal(t, "OK", ask(t, conn, "SET", "{b}k", "v"))
+			c.Kill(primary)
+			replica.AwaitReply("OK", "SET", "{b}other", "v")
+			c.AwaitReplicating(primary.Start(), replica)
+			setConsistency(c.at(1), modes.after)
+			require.Equal(t, modes.want, ask(t, conn, "WAIT", 1, 0))
+		})
+	}
+}
+
 func TestReplicaThatHasEvictedKeysIsRefilledInStrictMode(t *testing.T) {
 	t.Parallel()
 	_, primary, replica := startPair(t, "--cluster-consistency", "async", "--replica-ignore-maxmemory", "no", "--maxmemory-policy", "allkeys-random")

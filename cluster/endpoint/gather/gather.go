@@ -50,8 +50,8 @@ func Register(e *endpoint.Endpoint, view func() *topology.View, flushed func(con
 	for strategy, h := range all {
 		e.Handle(strategy, h)
 	}
-	e.Handle(endpoint.Strategy{Place: dist.WrittenShards, Merge: dist.Min}, waiter{view, endpoint.Reply(":0\r\n")}.wait)
-	e.Handle(endpoint.Strategy{Place: dist.WrittenShards, Merge: dist.MinEach}, waiter{view, endpoint.Reply("*2\r\n:0\r\n:0\r\n")}.wait)
+	e.Handle(endpoint.Strategy{Place: dist.WrittenShards, Merge: dist.Min}, waiter{endpoint.Reply(":0\r\n")}.wait)
+	e.Handle(endpoint.Strategy{Place: dist.WrittenShards, Merge: dist.MinEach}, waiter{endpoint.Reply("*2\r\n:0\r\n:0\r\n")}.wait)
 	e.Intercept(func(u *endpoint.Unit) endpoint.Handler { return all.forTransaction(u, view().Size) })
 }
 

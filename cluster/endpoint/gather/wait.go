@@ -10,7 +10,6 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/endpoint"
-	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 )
 
@@ -18,7 +17,6 @@ const errWritesInDoubt resp.Error = "INDOUBT A failover may have lost earlier wr
 
 // waiter implements WAIT and WAITAOF, which reply with the lowest counts of the shards that the client has written to.
 type waiter struct {
-	view        func() *topology.View
 	unconfirmed endpoint.Reply // the reply in which all counts are 0
 }
 
@@ -35,7 +33,8 @@ func (w waiter) wait(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, 
 	if len(written) > 0 {
 		shards = slices.DeleteFunc(shards, func(s endpoint.Shard) bool { return written[s.ID] == nil })
 	}
-	strict, call := w.view().Strict, u.Call()
+	strict := !slices.ContainsFunc(writes.List, func(w endpoint.Write) bool { return !w.Strict })
+	call := u.Call()
 	call.Idempotent = true
 	var mu sync.Mutex
 	histories := map[bus.ShardID]history{} // of the primaries that have answered; guarded by mu
@@ -57,7 +56,7 @@ func (w waiter) wait(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, 
 	}
 	if !strict {
 		// The writes to a shard that has no slots any more can no longer be checked.
-		next := endpoint.Writes{InDoubt: slices.ContainsFunc(retired, func(w endpoint.Write) bool { return w.ReplID == "" })}
+		next := endpoint.Writes{InDoubt: slices.ContainsFunc(retired, func(w endpoint.Write) bool { return w.ReplID == "" && !w.Strict })}
 		for id, list := range written {
 			h, answered := histories[id]
 			if !answered {
@@ -158,7 +157,7 @@ func historyOf(ctx context.Context, c *endpoint.Client, id bus.NodeID) (history,
 // handover, and those that its replication stream includes. A restarted primary needs a new epoch.
 func (h history) mayLack(w endpoint.Write) bool {
 	switch {
-	case w.Node == h.node && w.Epoch == h.epoch, h.intactSince <= w.Epoch && w.Epoch < h.epoch:
+	case w.Strict, w.Node == h.node && w.Epoch == h.epoch, h.intactSince <= w.Epoch && w.Epoch < h.epoch:
 		return false
 	case w.ReplID == h.replID:
 		return w.Offset > h.offset
