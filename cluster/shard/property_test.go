@@ -105,9 +105,12 @@ func (w *world) advance() error {
 	case kind == TaskDrain:
 		w.drained = w.task.Pause
 	}
-	term := w.State().Term
+	term, strict := w.State().Term, w.cfg.Strict
+	if w.rnd.IntN(8) == 0 { // between the start of a term and its report
+		w.step(Strict(!strict))
+	}
 	w.perform(w.task)
-	w.waiting, w.performed = w.waiting || w.cfg.Strict && w.State().Term > term, true
+	w.waiting, w.performed = w.waiting || strict && w.State().Term > term, true
 	return nil
 }
 
