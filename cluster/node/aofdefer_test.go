@@ -10,9 +10,7 @@ import (
 
 // A strict replica's files must hold what it has acknowledged as soon as possible, in case all processes are killed.
 func TestOnlyAnAsyncReplicaDefersItsAOF(t *testing.T) {
-	for _, strict := range []bool{false, true} {
-		n := &node{}
-		n.strict = strict
-		require.Equal(t, !strict, n.aofSettingsOf(&config.Values{}).DeferRelayed)
+	for mode, defers := range map[config.Consistency]bool{config.ConsistencyAsync: true, config.ConsistencyStrict: false} {
+		require.Equal(t, defers, new(node).aofSettingsOf(&config.Values{ClusterConsistency: mode}).DeferRelayed)
 	}
 }

@@ -115,7 +115,7 @@ func (l *link) ackProgress() {
 		l.hangUp()
 		return
 	}
-	if l.fsynced() != l.acks.synced.Load() || d.Self != nil && !l.e.strict() && l.e.Stream.Offset() != l.acks.applied.Load() {
+	if l.fsynced() != l.acks.synced.Load() || d.Self != nil && l.e.Stream.Offset() != l.acks.applied.Load() {
 		l.askAck()
 	}
 }
