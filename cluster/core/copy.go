@@ -26,6 +26,7 @@ type localData struct {
 // copyStatus is what this process has observed about the copy. It is volatile.
 type copyStatus struct {
 	fedAt   Mono   // when the primary's stream last arrived, or this node was last not a replica
+	wroteAt Mono   // when Local.LastWrite last changed
 	synced  bool   // this process has replicated or led its shard, and needs no full sync
 	tooOld  bool   // the age of the copy kept this node from standing at the last check
 	resumed bool   // see bus.StatResumed
@@ -34,6 +35,9 @@ type copyStatus struct {
 	// syncingAt is when this replica last received a full sync, or when the process started. It is 0 after the stream has arrived.
 	syncingAt Mono
 	move      lastMove
+	// asyncMember is true from a switch to strict mode until the node's incarnation vouches for its copy. Strict elections trust every
+	// member of the in-sync set, but in async mode an outdatedReplica stays a member. It must therefore take a new incarnation.
+	asyncMember bool
 }
 
 // foreignCopy describes the data that this node held when it last changed shards.
@@ -49,6 +53,11 @@ func (d *localData) stalled() bool { return d.report.Silent > d.t()/4 }
 // stuck reports whether this node could not serve clients even with a lease, because it is stalled or loading its files
 // at startup.
 func (d *localData) stuck() bool { return d.stalled() || d.report.Starting }
+
+// outdatedReplica reports whether this node is a replica that an async election would not count as intact.
+func (d *localData) outdatedReplica() bool {
+	return d.chosen.isReplica() && d.stat().Flags&(bus.StatDetached|bus.StatStale) != 0
+}
 
 // restoring reports whether an operator has replaced this node's data files, and it may still become the primary; see
 // restore.go.
@@ -96,6 +105,9 @@ func (d *localData) update(report Local, leased bool) {
 	}
 	old, now := d.report, d.ownCopy(report)
 	d.report = now
+	if now.LastWrite != old.LastWrite {
+		d.wroteAt = d.now
+	}
 	// Reports are samples. If the link came up and broke between two of them, only the change of Synced shows it.
 	streamed := now.LinkUp || now.Synced && !old.Synced
 	// LinkUp stays true for a while after the primary becomes unreachable, so also require progress or a responsive

@@ -17,7 +17,6 @@ const errWritesInDoubt resp.Error = "INDOUBT A failover may have lost earlier wr
 
 // waiter implements WAIT and WAITAOF, which reply with the lowest counts of the shards that the client has written to.
 type waiter struct {
-	strict      bool
 	unconfirmed endpoint.Reply // the reply in which all counts are 0
 }
 
@@ -34,12 +33,13 @@ func (w waiter) wait(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, 
 	if len(written) > 0 {
 		shards = slices.DeleteFunc(shards, func(s endpoint.Shard) bool { return written[s.ID] == nil })
 	}
+	strict := !slices.ContainsFunc(writes.List, func(w endpoint.Write) bool { return !w.Strict })
 	call := u.Call()
 	call.Idempotent = true
 	var mu sync.Mutex
 	histories := map[bus.ShardID]history{} // of the primaries that have answered; guarded by mu
 	replies, err := each(shards, func(s endpoint.Shard) (endpoint.Reply, error) {
-		if w.strict || written[s.ID] == nil {
+		if strict || written[s.ID] == nil {
 			return c.ToSlot(ctx, s.Slot, call)
 		}
 		reply, h, ok := waitOnShard(ctx, c, s.ID, call)
@@ -54,9 +54,9 @@ func (w waiter) wait(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, 
 	if err != nil {
 		return err
 	}
-	if !w.strict {
+	if !strict {
 		// The writes to a shard that has no slots any more can no longer be checked.
-		next := endpoint.Writes{InDoubt: slices.ContainsFunc(retired, func(w endpoint.Write) bool { return w.ReplID == "" })}
+		next := endpoint.Writes{InDoubt: slices.ContainsFunc(retired, func(w endpoint.Write) bool { return w.ReplID == "" && !w.Strict })}
 		for id, list := range written {
 			h, answered := histories[id]
 			if !answered {
@@ -157,7 +157,7 @@ func historyOf(ctx context.Context, c *endpoint.Client, id bus.NodeID) (history,
 // handover, and those that its replication stream includes. A restarted primary needs a new epoch.
 func (h history) mayLack(w endpoint.Write) bool {
 	switch {
-	case w.Node == h.node && w.Epoch == h.epoch, h.intactSince <= w.Epoch && w.Epoch < h.epoch:
+	case w.Strict, w.Node == h.node && w.Epoch == h.epoch, h.intactSince <= w.Epoch && w.Epoch < h.epoch:
 		return false
 	case w.ReplID == h.replID:
 		return w.Offset > h.offset

@@ -29,7 +29,8 @@ func (c *Mode) agentOptions() agent.Options {
 	return agent.Options{
 		Dir: v.Dir, File: v.ClusterConfigFile, DataPresent: c.DataPresent, Disk: c.Disk,
 		DataComplete: c.Recovery.Complete, RestoredFrom: c.Recovery.RestoredFrom, LedIn: c.Recovery.LedIn,
-		Core: coreConfig(v, host.RandomUint64()), Endpoint: preferredEndpoint(v), Strict: c.strictAgent(), InSync: c.require,
+		Core: coreConfig(v, host.RandomUint64()), Endpoint: preferredEndpoint(v), InSync: c.require,
+		Leads: c.Commits.Leads, ReplicaReads: func() bool { return allowsReplicaReads(c.Config.Now()) },
 		Pulse: c.Pulse.Hear(), Rerouted: c.reroute, ChannelsDown: func() bool { return c.Config.Now().ClusterAllowPubsubshardWhenDown },
 		Publishing: c.takeView, Rerouting: c.transfers.SetView, Tombstones: c.ledger.Tombstones, Conflict: c.slotConflict,
 		Local: c.localReport, Events: c.clusterEvents, Removed: c.formation.removed,
@@ -82,10 +83,10 @@ func (c *Mode) reroute(old, now *topology.View) {
 func (c *Mode) localReport() core.Local {
 	s := shard.Sample{Since: *c.Shard.State()}
 	if s.Since.Started {
-		st, l := c.Repl.Status(), &s.Local
+		st, lastWrite, l := c.Repl.Status(), c.Repl.Stream.LastWrite(), &s.Local
 		*l = core.Local{
 			Offset: st.Marker.Limit(st.Offset), Marker: c.Markers.Parse(st.Marker), Unsaved: c.Markers.Unsaved(),
-			Second: st.Second, Keys: c.Store.TotalKeys(), Floor: c.Commits.Floor(c.Repl.Stream.LastWrite()), Silent: core.Mono(c.StalledFor()),
+			Second: st.Second, Keys: c.Store.TotalKeys(), Floor: c.Commits.Floor(lastWrite), LastWrite: lastWrite, Silent: core.Mono(c.StalledFor()),
 			Loading: st.Loading, LinkUp: st.LinkUp, Synced: st.Synced, Diverged: st.Diverged, FullSync: st.Syncing || st.Reverted || c.Repl.Flushed(),
 		}
 		l.UnmarkedFiles, l.Attached, l.Handshaking, l.Promised = c.Markers.UnmarkedFiles(), st.Attached, st.Handshaking, st.Promised
@@ -166,6 +167,12 @@ func (c *Mode) Perform(t shard.Task) {
 		c.disp.Fence(time.Now().UnixMilli())
 		c.failWaitingReplies("too few replicas were in sync")
 		c.Commits.Excuse(t.Shortage)
+	case shard.TaskSwitch:
+		if t.Strict {
+			c.Repl.HoldReplies()
+		} else {
+			c.Commits.EndHold()
+		}
 	default:
 		panic(fmt.Sprintf("node: unknown role task %d", t.Kind))
 	}

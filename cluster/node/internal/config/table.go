@@ -6,6 +6,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/feature"
 	"github.com/sextantdb/sextant/store/value"
 )
 
@@ -726,10 +727,10 @@ func directives() []*directive {
 			"Bytes of Pub/Sub messages that may be queued for one peer before publishers wait; 0 is 8 MiB."),
 
 		// Sextant extensions.
-		derived(choice("cluster-consistency", "", consistencyNames, "strict", fixed|unlisted,
+		sharedFrom(feature.Release012, derived(choice("cluster-consistency", "", consistencyNames, "strict", mutable|unlisted,
 			func(v *Values) *Consistency { return &v.ClusterConsistency },
 			"When a write is acknowledged: once the primary has it (async), or once all in-sync replicas do (strict). The default is async outside a cluster, and on a node that starts with neither save points nor an AOF."),
-			func(v *Values) *bool { return &v.Explicit.Consistency }, deriveConsistency),
+			func(v *Values) *bool { return &v.Explicit.Consistency }, deriveConsistency)),
 		text("cluster-voters", "", "auto", fixed|unlisted, validVoters,
 			func(v *Values) *string { return &v.ClusterVoters },
 			"Only auto is supported: the cluster chooses its voters."),
