@@ -38,6 +38,8 @@ type copyStatus struct {
 	// asyncMember is true from a switch to strict mode until the node's incarnation vouches for its copy. Strict elections trust every
 	// member of the in-sync set, but in async mode an outdatedReplica stays a member. It must therefore take a new incarnation.
 	asyncMember bool
+	// followedAsync is true if this replica's primary was async when the process started, until the replica has synchronized.
+	followedAsync bool
 }
 
 // foreignCopy describes the data that this node held when it last changed shards.
@@ -117,6 +119,7 @@ func (d *localData) update(report Local, leased bool) {
 	}
 	d.synced = (d.synced || streamed || leased) && !d.rules.copyBeingReplaced(&now)
 	d.resumed = d.resumed && !streamed
+	d.followedAsync = d.followedAsync && !d.synced
 	if now.FullSync { // a primary can reject each handshake for ever
 		d.syncingAt = d.now
 	} else if streamed || leased {

@@ -70,6 +70,18 @@ func (j *copyJudge) replicaAhead(rec *bus.Rec) *peer {
 // its replicas, so a replica that has stopped or needs a full sync must replicate again first.
 func (j *copyJudge) intact(rec *bus.Rec, c bus.Copy) bool {
 	data := dataCopy{c.Member.ID, c.Stat}
-	current := j.cfg.Strict || c.Member == rec.Primary || !data.is(bus.StatDetached|bus.StatStale) || !j.rules.weighsRestartedCopies()
-	return current && j.rules.eligible(rec, c.Member)
+	current := c.Member == rec.Primary || !data.is(bus.StatDetached|bus.StatStale) || !j.rules.weighsRestartedCopies()
+	return (current || j.cfg.Strict && !j.mayLackAsyncWrites(rec, data)) && j.rules.eligible(rec, c.Member)
+}
+
+// mayLackAsyncWrites reports whether the primary of rec may have acknowledged writes without c in async mode, as before an upgrade.
+func (j *copyJudge) mayLackAsyncWrites(rec *bus.Rec, c dataCopy) bool {
+	switch p := j.members.find(rec.Primary.ID); {
+	case p == nil:
+		return false
+	case p.row.Flags&bus.RowStrict != 0:
+		return c.id == j.self && j.data.followedAsync
+	default:
+		return p.exit() == nil || c.stat.Position().Compare(p.exit().Final) < 0
+	}
 }

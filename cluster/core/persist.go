@@ -286,6 +286,9 @@ func (m *Machine) restore(b Boot) {
 	} else {
 		m.data.resumed = m.formed() && m.rules.verifiesResumedCopy()
 	}
+	if p := m.members.find(m.myRec().Primary.ID); p != nil && p != m.me {
+		m.data.followedAsync = p.row.Flags&bus.RowStrict == 0
+	}
 	m.drawBootID()
 	m.voter.restart()
 	if m.me.row.Shard.IsZero() {

@@ -111,7 +111,7 @@ func TestImportThatCannotFitEvictsNothing(t *testing.T) {
 
 func TestSnapshotsFollowAtomicMigration(t *testing.T) {
 	t.Parallel()
-	m := newSlotMove(t, 0)
+	m := newSlotMove(t, 0, "--appendonly", "no")
 	ends := []*proc.Node{m.source, m.target}
 	for _, p := range ends {
 		require.Equal(t, "OK", p.Do("CONFIG", "SET", "save", "3600 1"))
