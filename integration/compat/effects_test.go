@@ -199,7 +199,7 @@ func TestSequencesReachReplicasAndFiles(t *testing.T) {
 		check := func(name string, r *client, want func() string) {
 			var x, y string
 			for range 20 { // keys expire meanwhile
-				if x, y = want(), state(t, r); x == y || name == "redis" && equalButNegativeLag(x, y) {
+				if x, y = want(), state(t, r); x == y || name == "redis" && lags.ReplaceAllString(x, "") == lags.ReplaceAllString(y, "") {
 					return
 				}
 				time.Sleep(20 * time.Millisecond)
@@ -238,16 +238,8 @@ func TestSequencesReachReplicasAndFiles(t *testing.T) {
 
 var times = regexp.MustCompile(`(seen-time|active-time)\r\n:-?\d+\r\n`)
 
-// equalButNegativeLag compares two states, except where Redis 7.0 reports a negative lag and we do not.
-func equalButNegativeLag(ours, theirs string) bool {
-	return slices.EqualFunc(strings.Split(ours, "lag\r\n"), strings.Split(theirs, "lag\r\n"), func(a, b string) bool {
-		if strings.HasPrefix(b, ":-") && !strings.HasPrefix(a, ":-") {
-			_, a, _ = strings.Cut(a, "\n")
-			_, b, _ = strings.Cut(b, "\n")
-		}
-		return a == b
-	})
-}
+// lags matches a group's lag. That of Redis 7.0 can be negative, or count entries that were trimmed.
+var lags = regexp.MustCompile(`lag\r\n[^\r]*\r\n`)
 
 // state is the digest of all data, and what the streams' groups are like.
 func state(t *testing.T, c *client) (all string) {

@@ -106,6 +106,9 @@ func TestLagAfterTrimAgainstPeers(t *testing.T) {
 		p := besidePeer(t, peer, false)
 		for _, removal := range []string{"XTRIM s MAXLEN 2", "XDEL s 2", "XDEL s 4", "XDEL s 1 2", "XTRIM s MAXLEN 0; XADD s 6 f v"} {
 			const read = "; XREADGROUP GROUP g alice COUNT 1 STREAMS s >; XINFO GROUPS s"
+			if peer == "redis" { // Valkey counts trimmed entries until the next delivery
+				p.agree(t, nothingVaries, fiveEntries+"PING"+read+";"+removal+"; XINFO GROUPS s; XTRIM s MAXLEN 0; XINFO GROUPS s; DEL s")
+			}
 			p.agree(t, nothingVaries, fiveEntries+"PING"+read+";"+removal+strings.Repeat(read, 4))
 		}
 	}

@@ -443,8 +443,10 @@ func (s *Stream) Distance(id ID) int64 {
 // Lag is how many entries a group has still to be given; false if that cannot be told.
 func (s *Stream) Lag(g *Group) (int64, bool) {
 	switch {
-	case s.Added == 0:
+	case s.n == 0:
 		return 0, true
+	case g.Last.Compare(s.First) < 0 && s.MaxDeleted.Compare(s.First) < 0: // Read does not count the entries that were trimmed unread
+		return int64(s.n), true
 	case g.Read != ReadUnknown && g.Read <= int64(s.Added) && !s.HasTombstones(g.Last): // ENTRIESREAD and XSETID can make Read too high
 		return int64(s.Added) - g.Read, true
 	}
