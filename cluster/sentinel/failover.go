@@ -69,6 +69,7 @@ func (m *Machine) failOver(p *primary) {
 }
 
 func (m *Machine) advance(p *primary) {
+	m.abandonIfLate(p)
 	switch p.step {
 	case electing:
 		m.awaitElection(p)
@@ -85,9 +86,10 @@ func (m *Machine) advance(p *primary) {
 	}
 }
 
-// abandon gives a failover up. REQUIRES: no replica has become a primary yet.
+// abandon gives a failover up. REQUIRES: no replica has been announced as the primary.
 func (m *Machine) abandon(p *primary, why string) {
 	m.tellOf(&p.node, Warning, why, "")
+	m.cancelCatchUp(p)
 	p.promoted, p.forced = nil, false
 	m.enter(p, idle)
 }
@@ -186,6 +188,7 @@ func (m *Machine) promote(p *primary) {
 		}
 		return
 	}
+	m.coverPromotion(p)
 	m.tellOf(&p.promoted.node, Notice, "+failover-state-wait-promotion", "")
 	m.enter(p, awaitingPromotion)
 }
@@ -320,6 +323,7 @@ func (m *Machine) reset(p *primary, peers bool) {
 		}
 		p.peers = map[string]*peer{}
 	}
+	p.catchUp = catchUp{} // its pause is left to expire, because another Sentinel may have replaced that primary
 	m.hangUp(p.link)
 	p.link = m.newLink()
 	p.promoted, p.forced = nil, false

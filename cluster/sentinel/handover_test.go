@@ -1,6 +1,7 @@
 package sentinel
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -24,7 +25,7 @@ func (h *host) orderFailover() {
 
 func TestFailoverOfAPausedPrimaryLosesNoWrite(t *testing.T) {
 	w, primary, replica, sentinel := watchedPair(t)
-	primary.paused = true
+	primary.pauseEnd = w.now + 60000
 	w.run(3000) // every command connection is now blocked by a hello
 	sentinel.orderFailover()
 	w.run(2000)
@@ -37,7 +38,7 @@ func TestFailoverOfAPausedPrimaryLosesNoWrite(t *testing.T) {
 
 func TestAutomaticFailoverDemotesAPausedPrimary(t *testing.T) {
 	w, primary, replica, _ := watchedPair(t)
-	primary.paused = true
+	primary.pauseEnd = w.now + 60000
 	w.until(30000, "the promotion", func() bool { return replica.follows == 0 })
 	w.until(500, "the demotion", func() bool { return primary.follows == replica.port })
 }
@@ -56,14 +57,92 @@ func TestSentinelsLearnOfThePromotionWithTheDemotion(t *testing.T) {
 	}
 }
 
-func TestCatchUpIsBounded(t *testing.T) {
+// write lets time pass, in which a client writes to h whenever it accepts writes, and its replica is 30 ms behind.
+func (h *host) write(replica *host, d Millis) {
+	for end := h.w.now + d; h.w.now < end; h.w.run(1) {
+		if h.follows != 0 || h.paused() {
+			continue
+		}
+		h.offset++
+		offset := h.offset
+		h.w.after(30, func() {
+			if replica.follows == h.port {
+				replica.offset = offset
+			}
+		})
+	}
+}
+
+func TestFailoverUnderWritesLosesNone(t *testing.T) {
+	w, primary, replica, sentinel := watchedPair(t)
+	sentinel.orderFailover()
+	primary.write(replica, 1000)
+	require.Equal(t, replica.port, primary.follows)
+	require.Equal(t, primary.offset, replica.offset)
+	require.False(t, primary.paused())
+	w.until(5000, "the end of the failover", func() bool { return w.settled("m") })
+}
+
+// delayPromotion orders a failover, and stops the replica just before it would be promoted.
+func delayPromotion(w *world, primary, replica, sentinel *host) {
+	replica.offset = primary.offset
+	sentinel.orderFailover()
+	for sentinel.m.primaries["m"].step != awaitingPromotion {
+		w.run(1)
+	}
+	replica.stop()
+}
+
+func TestPauseCoversASlowPromotion(t *testing.T) {
+	w, primary, replica, sentinel := watchedPair(t)
+	delayPromotion(w, primary, replica, sentinel)
+	primary.write(replica, maxPause/2-500)
+	replica.resume()
+	primary.write(replica, 500)
+	require.Equal(t, replica.port, primary.follows)
+	require.Equal(t, primary.offset, replica.offset)
+}
+
+func TestPromotionThatOutlastsThePauseIsUndone(t *testing.T) {
+	w, primary, replica, sentinel := watchedPair(t)
+	delayPromotion(w, primary, replica, sentinel)
+	w.run(maxPause + 1000)
+	replica.resume()
+	w.run(100)
+	require.Zero(t, replica.follows)
+	w.until(30000, "the correction", func() bool { return w.settled("m") })
+	require.Zero(t, primary.follows)
+}
+
+func TestFailoverToAReplicaThatStaysBehindIsAbandoned(t *testing.T) {
+	w, primary, replica, sentinel := watchedPair(t)
+	sentinel.orderFailover()
+	w.until(500, "the pause", primary.paused)
+	w.until(3500, "the end of the pause", func() bool { return !primary.paused() })
+	w.run(20000)
+	require.Equal(t, primary.port, replica.follows)
+	require.NotContains(t, strings.Join(w.log, "\n"), "+sdown")
+	require.Zero(t, sentinel.m.primaries["m"].triedAt, "it delays an automatic failover")
+	require.Empty(t, sentinel.m.probes)
+}
+
+func TestAbandonedFailoverKeepsAnotherClientsPause(t *testing.T) {
+	w, primary, _, sentinel := watchedPair(t)
+	primary.pauseEnd = w.now + 7000
+	sentinel.orderFailover()
+	w.run(5000)
+	require.Equal(t, idle, sentinel.m.primaries["m"].step)
+	require.True(t, primary.paused())
+}
+
+func TestPrimaryThatCannotBePausedIsReplaced(t *testing.T) {
 	for name, c := range map[string]struct {
 		fault func(*host)
 		limit Millis
 	}{
-		"the replica stays behind": {func(*host) {}, maxCatchUp + 300},
-		"the primary is stopped":   {(*host).stop, 1300},
-		"the primary is dead":      {(*host).kill, 300},
+		"the primary denies it":  {func(h *host) { h.noPause = true }, 3500},
+		"the primary is stopped": {(*host).stop, 1300},
+		"the primary is dead":    {(*host).kill, 300},
 	} {
 		w, primary, replica, sentinel := watchedPair(t)
 		c.fault(primary)

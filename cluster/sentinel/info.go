@@ -27,6 +27,7 @@ type report struct {
 	priority  int
 	offset    uint64
 	written   uint64 // of a primary: its replication offset
+	unpaused  bool   // false if it does not say
 	announced bool   // others may be told of it
 }
 
@@ -64,6 +65,8 @@ func parseReport(info string, before report) report {
 			r.offset, _ = strconv.ParseUint(value, 10, 64)
 		case "master_repl_offset":
 			r.written, _ = strconv.ParseUint(value, 10, 64)
+		case "paused_actions":
+			r.unpaused = value == "none"
 		case "replica_announced":
 			r.announced = number() != 0
 		default:
@@ -184,6 +187,7 @@ func (m *Machine) noteRole(n *node, before report) {
 func (m *Machine) foundPrimary(r *replica) {
 	p := r.of
 	if p.promoted == r {
+		m.abandonIfLate(p)
 		if p.step == awaitingPromotion {
 			m.takeOver(p)
 		}
@@ -216,6 +220,9 @@ func (m *Machine) foundReplica(r *replica) {
 			m.correct(r, "+fix-slave-config")
 		}
 	}
+	if p.promoted == r && p.step == promoting {
+		m.failOver(p)
+	}
 	if r.turn == turnSent && p.promoted != nil && m.is(p.promoted.addr, r.said.follows.host, r.said.follows.port) {
 		r.turn = turnUnderWay
 		m.tellOf(&r.node, Notice, "+slave-reconf-inprog", "")
@@ -244,8 +251,7 @@ func (m *Machine) follow(n *node, to Addr) bool {
 		return false
 	}
 	m.sendFollow(c, n, to)
-	n.asking = c
-	m.send(c, n, (*Machine).informed, "INFO") // which shows whether it has
+	m.askInfo(n) // which shows whether it has
 	return true
 }
 

@@ -246,12 +246,16 @@ func (m *Machine) inquire(n *node) {
 		return
 	}
 	if n.kind != ofPeer && n.asking != l.cmd && (n.infoAt == 0 || m.now-n.infoAt > m.infoEvery(n)) {
-		n.asking = l.cmd
-		m.send(l.cmd, n, (*Machine).informed, "INFO")
+		m.askInfo(n)
 	}
 	if n.greeting != l.cmd && m.now > n.helloAt {
 		m.greet(n)
 	}
+}
+
+func (m *Machine) askInfo(n *node) {
+	n.asking = n.link.cmd
+	m.send(n.link.cmd, n, (*Machine).informed, "INFO")
 }
 
 func (m *Machine) pingEvery(n *node) Millis { return min(m.times.Ping, n.of.downAfter) }

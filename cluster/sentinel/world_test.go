@@ -72,8 +72,9 @@ type host struct {
 	follows  int // port; 0: it is a primary
 	offset   int
 	priority int
-	paused   bool // CLIENT PAUSE WRITE, without an end
-	refuses  bool // it aborts every transaction
+	pauseEnd Millis // of CLIENT PAUSE WRITE
+	noPause  bool   // it denies CLIENT PAUSE
+	refuses  bool   // it aborts every transaction
 	aborted  int
 	hears    map[*pipe]bool // connections that subscribed
 
@@ -93,7 +94,7 @@ type pipe struct {
 	early    [][]string // sent before it was open
 	ready    [2]Millis  // when the next bytes may arrive, there and back: a connection keeps its order
 	multi    []string
-	held     bool // behind a PUBLISH at a paused server
+	held     [][]string // a PUBLISH at a paused server, and what follows it
 }
 
 func newWorld(t *testing.T, seed uint64) *world {
@@ -378,12 +379,25 @@ func (p *pipe) arrive(way int, f func()) {
 
 func (p *pipe) carry(argv []string) {
 	p.arrive(0, func() {
-		if p.held = p.held || p.to.paused && argv[0] == "PUBLISH"; p.held {
+		p.held = append(p.held, argv)
+		if len(p.held) == 1 {
+			p.execute()
+		}
+	})
+}
+
+func (p *pipe) execute() {
+	for ; len(p.held) > 0 && !p.over; p.held = p.held[1:] {
+		argv := p.held[0]
+		if p.to.paused() && argv[0] == "PUBLISH" {
+			p.to.w.after(10, p.execute)
 			return
 		}
 		p.to.act(func() { p.reply(p.to.answer(p, argv)) })
-	})
+	}
 }
+
+func (h *host) paused() bool { return h.w.now < h.pauseEnd }
 
 func (p *pipe) reply(v resp.Value) {
 	p.arrive(1, func() {
@@ -443,6 +457,15 @@ func (h *host) answer(p *pipe, argv []string) resp.Value {
 		for _, s := range all {
 			s.reply(list(bulk("message"), bulk(argv[1]), bulk(argv[2])))
 		}
+	case "CLIENT":
+		switch {
+		case argv[1] == "UNPAUSE":
+			h.pauseEnd = 0
+		case argv[1] == "PAUSE" && h.noPause:
+			return resp.Value{Kind: resp.KindError, Str: []byte("NOPERM")}
+		case argv[1] == "PAUSE":
+			h.pauseEnd = max(h.pauseEnd, h.w.now+Millis(number(argv[2])))
+		}
 	case "MULTI":
 		p.multi = []string{""}
 	case "EXEC":
@@ -463,6 +486,9 @@ func (h *host) answer(p *pipe, argv []string) resp.Value {
 
 func (h *host) info() string {
 	b := fmt.Sprintf("# Server\r\nrun_id:%040d\r\n# Replication\r\n", h.port*1000+h.life)
+	if !h.paused() {
+		b += "paused_actions:none\r\n"
+	}
 	if h.follows == 0 {
 		b += fmt.Sprintf("role:master\r\nmaster_repl_offset:%d\r\n", h.offset)
 		i := 0

@@ -352,7 +352,7 @@ func TestASentinelGoesOnFromItsFile(t *testing.T) {
 			return m["num-slaves"] == "1" && m["num-other-sentinels"] == "1"
 		})
 	}
-	s.Await("can fail over", func() bool { return s.say("SENTINEL", "FAILOVER", "mymaster") == "OK" })
+	s.Await("can fail over", func() bool { return s.say("SENTINEL", "FAILOVER", "mymaster", "COORDINATED") == "OK" })
 	heir := "127.0.0.1\n" + strconv.Itoa(replica.Port)
 	for _, s := range []*server{s, other} {
 		s.Await("knows the new primary", func() bool {

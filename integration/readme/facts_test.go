@@ -321,6 +321,7 @@ func TestKeyAccessFitsFlags(t *testing.T) {
 
 // differences are the columns of an entry that are meant to differ from 7.2, and why.
 var differences = map[string]string{
+	"SENTINEL|FAILOVER arity": "COORDINATED, of Valkey 9", "SENTINEL|FAILOVER arguments": "the same",
 	"CLUSTER|REPLICATE arity": "NO ONE, of Valkey 9", "CLUSTER|REPLICATE arguments": "the same", "CLUSTER|SETSLOT arguments": "TIMEOUT, of Valkey 8",
 
 	"CLIENT|LIST arguments":            "the filters of Valkey 9",

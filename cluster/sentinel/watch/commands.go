@@ -42,7 +42,7 @@ func (w *Watcher) Commands() []command.Command {
 		{Name: "DEBUG", Since: "7.0.0", Arity: -2, Args: "[data=parameter value]...", Reply: "OK | " + fieldsReply, Run: w.debug,
 			Audit: command.Audit{Objects: []command.AuditObject{command.AuditOptions}, IsOption: isOption},
 			Doc:   doc("Changes or returns the periods and time limits of this Sentinel, in milliseconds.", "O(n) for n of them")},
-		{Name: "FAILOVER", Since: "2.8.4", Arity: 3, Args: named, Reply: "OK", Run: w.failover,
+		{Name: "FAILOVER", Since: "2.8.4", Arity: -3, Args: named + " [COORDINATED]", Reply: "OK", Run: w.failover,
 			Doc: doc("Promotes a replica without asking other Sentinels, whether or not the primary is down.", change)},
 		{Name: "FLUSHCONFIG", Since: "2.8.4", Arity: 2, Reply: "OK", Run: w.flush,
 			Doc: doc("Writes the state into the configuration file.", "O(1)")},
@@ -136,7 +136,12 @@ func words(c *command.Ctx, from int) (all []string) {
 	return all
 }
 
+// failover accepts Valkey's COORDINATED, which asks for what every failover does here.
 func (w *Watcher) failover(c *command.Ctx) {
+	if options := c.Argv[3:]; len(options) > 1 || len(options) == 1 && !command.Is(options[0], "coordinated") {
+		c.Fail(resp.ErrSyntax)
+		return
+	}
 	w.answer(c, func(m *sentinel.Machine, now sentinel.Millis) resp.Error { return m.Failover(now, string(c.Argv[2])) })
 }
 
