@@ -114,8 +114,7 @@ func (t sharedTarget) Plan(saved []archive.Item, o RestoreOptions) (change Share
 				change.Items = append(change.Items, item)
 			}
 		case o.SkipUsers, !isShared && local == item.Value:
-		case (isShared || local != "") && o.IntoDatabase != nil:
-			warn("differs from the backup and is left unchanged")
+		case o.IntoDatabase != nil: // a user's permissions would cover the other databases too
 		case (isShared || local != "") && !o.ReplaceUsers:
 			warn("differs from the backup and is left unchanged; see --replace-users")
 		case !slices.Contains(t.logins, name):

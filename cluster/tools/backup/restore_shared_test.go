@@ -58,11 +58,11 @@ func TestRestoreOnlyAddsUsersByDefault(t *testing.T) {
 func TestRestoreIntoADatabaseKeepsSettingsAndUsers(t *testing.T) {
 	require.ErrorContains(t, RestoreOptions{IntoDatabase: new(1), Settings: true}.checkInto(), "cannot be combined")
 	require.ErrorContains(t, RestoreOptions{IntoDatabase: new(1), ReplaceUsers: true}.checkInto(), "cannot be combined")
-	for _, key := range []shared.Key{{Kind: shared.User, Name: "app"}, {Kind: shared.Setting, Name: "maxmemory-cache-databases"}} {
-		target := sharedTarget{local: map[shared.Key]shared.Text{key: "1"}}
-		change := target.Plan([]archive.Item{{Key: key, Value: "0"}}, RestoreOptions{IntoDatabase: new(1)})
-		require.Empty(t, change.Items)
-		require.Len(t, change.Warnings, 1)
-		require.NotContains(t, change.Warnings[0], "--", "it suggests a flag that is refused")
-	}
+	existing, setting := shared.Key{Kind: shared.User, Name: "app"}, shared.Key{Kind: shared.Setting, Name: "maxmemory-cache-databases"}
+	target := sharedTarget{local: map[shared.Key]shared.Text{existing: "on #a", setting: "1"}}
+	saved := []archive.Item{{Key: existing, Value: "on #b"}, {Key: shared.Key{Kind: shared.User, Name: "dev"}, Value: "on #c"}, {Key: setting, Value: "0"}}
+	change := target.Plan(saved, RestoreOptions{IntoDatabase: new(1)})
+	require.Empty(t, change.Items)
+	require.Len(t, change.Warnings, 1)
+	require.NotContains(t, change.Warnings[0], "--", "it suggests a flag that is refused")
 }
