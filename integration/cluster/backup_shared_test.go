@@ -5,6 +5,8 @@ package cluster
 import (
 	"fmt"
 	"io"
+	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -44,7 +46,14 @@ func TestBackupRestoresTheSharedState(t *testing.T) {
 
 	marked := from.Nodes[0]
 	require.Equal(t, "0", marked.Info("last_backup_time"))
-	require.Contains(t, from.Tool("backup", source, t.TempDir(), "--user", "ops", "-a", "ops"), "not in the backup")
+	asOps, kept := []string{"backup", source, "--user", "ops", "-a", "ops"}, t.TempDir()
+	require.Contains(t, from.ToolFails(append(asOps, kept, "--dry-run")...), "--skip-users")
+	require.Contains(t, from.ToolFails(append(asOps, kept)...), "not in the backup")
+	require.Contains(t, from.Tool("verify-backup", kept), "1 keys")
+	require.Equal(t, "0", marked.Info("last_backup_time"))
+	require.Contains(t, from.Tool(append(asOps, t.TempDir(), "--skip-users")...), "not in the backup")
+	require.Equal(t, "OK", do(source, "", "", "ACL SETUSER ops -@all "+backupRules(t)))
+	require.Contains(t, from.Tool(append(asOps, t.TempDir())...), "2 users")
 	marked.Restart()
 	require.Positive(t, marked.Number("last_backup_time"))
 	from.AwaitReady()
@@ -95,6 +104,25 @@ func TestBackupRestoresTheSharedState(t *testing.T) {
 	dir = t.TempDir()
 	from.Tool("backup", source, dir, "-a", "old")
 	require.Contains(t, to.ToolFails("restore", target, dir, "--yes", "--replace", "--settings", "-a", "new"), `setting "maxmemory" = "1024"`)
+}
+
+// backupRules returns the permissions that the manual lists for a backup.
+func backupRules(t *testing.T) string {
+	page, err := os.ReadFile("../../docs/reference/backup.md")
+	require.NoError(t, err)
+	row := regexp.MustCompile("(?m)^\\| `backup` \\| `\\+.*").FindString(string(page))
+	return strings.Join(regexp.MustCompile(`\+[a-z|]+`).FindAllString(strings.ReplaceAll(row, `\|`, "|"), -1), " ")
+}
+
+func TestArchiveWithoutTheUsersIsNotCountedAsABackup(t *testing.T) {
+	t.Parallel()
+	a, _ := newSites(t, 1)
+	a.must("ACL SETUSER archiver on >secret " + archiverRules + " -sharedstate")
+	archiver := proc.Prepare(t, proc.Binary(), "cluster", "backup", a.Nodes[0].Addr(), t.TempDir(), "--follow", "--user", "archiver", "-a", "secret")
+	archiver.Start()
+	proc.Await(t, "a base", func() bool { return strings.Contains(archiver.Out.String(), "saved the base") })
+	require.Contains(t, archiver.Out.String(), "--skip-users")
+	require.Equal(t, "0", a.Nodes[0].Info("last_backup_time"))
 }
 
 // hookCodec copies files unchanged, and calls itself before it reads one.

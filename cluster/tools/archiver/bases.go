@@ -176,7 +176,12 @@ func (k *baseKeeper) takeBase(ctx context.Context, anchor func(feed.Position) (a
 			w.Discard(ctx)
 			return err
 		}
-		for _, warning := range append(info.Warnings, backup.MarkBackup(ctx, c, info.Time)...) {
+		if info.UsersMissing != nil { // stopping would end the log, so the archiver leaves it to the alert on the age of the last backup
+			info.Warnings = append(info.Warnings, "the nodes' metrics do not count this base as a backup. "+backup.UsersAdvice)
+		} else {
+			info.Warnings = append(info.Warnings, backup.MarkBackup(ctx, c, info.Time)...)
+		}
+		for _, warning := range info.Warnings {
 			k.events.Add("warning: " + warning)
 		}
 		k.options.NewBase = false

@@ -65,6 +65,8 @@ type BackupInfo struct {
 	Path      string    `json:"path,omitempty"` // set by Backup once the backup is complete, even if deleting old ones fails
 	// Timeline is set by VerifyBackup for a continuous archive, even a damaged one. The other fields then describe its newest base.
 	Timeline *archive.Timeline `json:"timeline,omitempty"`
+	// UsersMissing is set by Take, to the reason why the backup lacks the shared users although they were not to be skipped.
+	UsersMissing error `json:"-"`
 }
 
 // Backup writes a snapshot of all shards, taken at one point in time, to the directory dir.
@@ -92,6 +94,10 @@ func Backup(ctx context.Context, opts session.Options, addr, dir string, o Backu
 			return info, session.Errorf("No backup was written. Repeat the command.", "%v", err)
 		}
 		return info, session.Errorf("No backup was written. "+backupAdvice(err), "%v", err)
+	}
+	if info.UsersMissing != nil { // it must neither silence the alert nor displace a complete backup
+		return info, session.Errorf("The keys are saved in "+at.Path+", and can be restored. "+UsersAdvice,
+			"the shared users and settings are not in the backup: %v", info.UsersMissing)
 	}
 	info.Path, info.Warnings = at.Path, append(info.Warnings, MarkBackup(ctx, c, info.Time)...)
 	if o.Keep > 0 {
@@ -143,6 +149,9 @@ func PreviewBackup(ctx context.Context, opts session.Options, addr, dir string, 
 	if err := CheckPermissions(ctx, c); Unavailable(err) {
 		return nil, session.Errorf(session.PermissionAdvice(err), "%v", err)
 	}
+	if _, err := SharedItems(ctx, c); Unavailable(err) && !o.SkipUsers {
+		return nil, session.Errorf(UsersAdvice, "the backup would lack the shared users and settings: %v", err)
+	}
 	steps = []string{fmt.Sprintf("pause writes for at most %v", cmp.Or(o.MaxPause, DefaultMaxPause))}
 	for i := range c.Nodes {
 		switch n := &c.Nodes[i]; {
@@ -179,12 +188,12 @@ func Take(ctx context.Context, s *session.Session, c *session.Cluster, w *archiv
 		return nil, BackupInfo{}, err
 	}
 	w.Time, w.Shards = snap.time, snap.shards
-	var warnings []string
+	var state BackupInfo
 	if o.base != nil {
 		err = o.base.OnCut(*snap.feedCut)
 	}
 	if err == nil && !o.dataOnly {
-		warnings, err = storeShared(ctx, snap.cluster, w, o.SkipUsers)
+		err = storeShared(ctx, snap.cluster, w, o.SkipUsers, &state)
 	}
 	if err != nil {
 		snap.close(ctx)
@@ -198,7 +207,7 @@ func Take(ctx context.Context, s *session.Session, c *session.Cluster, w *archiv
 		return nil, BackupInfo{}, err
 	}
 	info := describeBackup(&w.Archive, contents)
-	info.Warnings = append(info.Warnings, warnings...)
+	info.Warnings, info.UsersMissing = append(info.Warnings, state.Warnings...), state.UsersMissing
 	info.PauseMs = float64(snap.pause.Microseconds()) / 1000
 	for i, shard := range w.Shards {
 		if snap.cancelled[i] {

@@ -51,27 +51,35 @@ func SharedItems(ctx context.Context, c *session.Cluster) (items []archive.Item,
 	return items, nil
 }
 
-// storeShared adds the shared users and settings to a backup. It only warns if the user or the release cannot provide them.
-func storeShared(ctx context.Context, c *session.Cluster, w *archive.Writer, skipUsers bool) (warnings []string, err error) {
+// storeShared adds the shared users and settings to a backup. If the user or the release cannot provide them, it notes that in info,
+// so that the keys are still saved.
+func storeShared(ctx context.Context, c *session.Cluster, w *archive.Writer, skipUsers bool, info *BackupInfo) error {
 	items, err := SharedItems(ctx, c)
 	if Unavailable(err) {
-		return []string{fmt.Sprintf("the shared users and settings are not in the backup: %v", err)}, nil
+		info.Warnings = append(info.Warnings, fmt.Sprintf("the shared users and settings are not in the backup: %v", err))
+		if !skipUsers {
+			info.UsersMissing = err
+		}
+		return nil
 	}
 	items = slices.DeleteFunc(items, func(item archive.Item) bool { return skipUsers && item.Kind == shared.User })
 	if len(items) == 0 {
-		return nil, err
+		return err
 	}
 	if err := w.StoreShared(ctx, items); err != nil {
-		return nil, err
+		return err
 	}
 	hasPassword := func(item archive.Item) bool {
 		return item.Kind == shared.User && strings.Contains(string(item.Value), " #")
 	}
 	if !strings.HasSuffix(w.Shared.Name, ".age") && slices.ContainsFunc(items, hasPassword) {
-		warnings = []string{"the backup has unencrypted password hashes, which can give access to the cluster bus; add --encrypt-to or --skip-users"}
+		info.Warnings = append(info.Warnings, "the backup has unencrypted password hashes, which can give access to the cluster bus; add --encrypt-to or --skip-users")
 	}
-	return warnings, nil
+	return nil
 }
+
+// UsersAdvice is the remedy for BackupInfo.UsersMissing.
+const UsersAdvice = "Grant the user +sharedstate|dump +acl|list +config|get, or add --skip-users."
 
 // countItems does not count deleted users.
 func countItems(items []archive.Item) (users, settings int) {
