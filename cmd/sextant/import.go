@@ -29,8 +29,8 @@ func importCommand(t *terminal) *cobra.Command {
 			"the source, completes the target and exits with status 0. Then switch the applications to the target.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			if o.MaxRecheck <= 0 || o.MaxAltered <= 0 {
-				return session.Errorf("", "--max-recheck and --max-altered must be positive")
+			if o.MaxRecheck <= 0 || o.MaxAltered < 0 {
+				return session.Errorf("", "--max-recheck must be positive, and --max-altered must not be negative")
 			}
 			if err := checkLocalPath(o.UndoDir); err != nil {
 				return err
@@ -79,7 +79,7 @@ func importCommand(t *terminal) *cobra.Command {
 	f.DurationVar(&o.MaxPause, "max-pause", importer.DefaultCutoverPause, "abandon a cutover that takes longer, and resume writes")
 	f.DurationVar(&o.Hold, "hold", importer.DefaultHold, "how long writes on the source stay paused after the cutover")
 	f.DurationVar(&o.MaxRecheck, "max-recheck", importer.DefaultMaxRecheck, "how long a cutover may wait for the verification of changed keys")
-	f.IntVar(&o.MaxAltered, "max-altered", importer.DefaultMaxAltered, "stop if a shard has more keys that cannot be copied exactly")
+	f.IntVar(&o.MaxAltered, "max-altered", 0, "accept up to `N` keys in each shard that cannot be copied exactly; with more, stop before the cutover")
 	_ = c.MarkFlagRequired("from") // fails only for an unknown flag
 	return c
 }

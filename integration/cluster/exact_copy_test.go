@@ -105,9 +105,15 @@ func testImportCopiesReplacedVectors(t *testing.T, to *grid) {
 func testImportFromAnotherJSONModule(t *testing.T, to *grid) {
 	from := startPeer(t, laterPeer(t, "valkey"), "--loadmodule", buildModule(t, "textjson"))
 	mustLines(from, `JSON.SET cart $ {"pen":1}`, "JSON.SET early $ [25000000000000000001]", "JSON.SET latin $ \"Ren\xe9\"")
-	require.Contains(t, to.ToolFails("import", to.Nodes[0].Addr(), "--from", from.Addr(), "--yes", "--max-altered", "1"), "Raise --max-altered")
+	im := startImport(to, from.Addr())
+	im.await("Ready. First correct")
+	im.Signal(syscall.SIGUSR1)
+	im.await(`key "early"`, `key "latin"`, "2 keys of", "not rolled back", "--max-altered")
+	require.Equal(t, 1, im.Code(proc.Patience))
+	require.Regexp(t, `^calls=0,|^$`, from.Info("cmdstat_client|unpause"), "the source was paused")
+	require.Contains(t, to.redisCLI(0, "JSON.GET cart\n"), "pen")
 
-	im := startImport(to, from.Addr(), "--strict")
+	im = startImport(to, from.Addr(), "--flush", "--strict", "--max-altered", "3")
 	im.await(`key "early"`, "1 verified", "Ready")
 	mustLines(from, "JSON.DEL cart $.pen", "JSON.SET late $ [1234567890123456.78]", "RENAME early renamed")
 	im.Signal(syscall.SIGUSR1)

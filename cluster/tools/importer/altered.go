@@ -1,11 +1,14 @@
 package importer
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/sextantdb/sextant/cluster/tools/follow/replay"
+	"github.com/sextantdb/sextant/cluster/tools/plural"
 	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/store/rdb"
 )
@@ -40,11 +43,38 @@ func (a alteredKeys) forget(db int) {
 	maps.DeleteFunc(a, func(key replay.Key, _ string) bool { return db == replay.AllDatabases || key.DB == db })
 }
 
-func (a alteredKeys) checkLimit(limit int) error {
-	if len(a) > limit {
-		return session.Errorf("Raise --max-altered to accept them.", "more than %d keys cannot be copied exactly", limit)
+// maxTrackedAltered bounds the memory of a shard's alteredKeys, unless ImportOptions.MaxAltered is higher.
+const maxTrackedAltered = 1_000_000
+
+const alteredAdvice = "Correct or delete those keys on the source, or accept them with --max-altered."
+
+// errAltered ends an import at the cutover. Until then, the operator can correct the keys on the source.
+var errAltered = errors.New("cannot be copied exactly")
+
+// checkLimit ends the copy if the list becomes too long to keep.
+func (a alteredKeys) checkLimit(allowed int) error {
+	if limit := max(allowed, maxTrackedAltered); len(a) > limit {
+		return session.Errorf(alteredAdvice, "more than %d keys cannot be copied exactly", limit)
 	}
 	return nil
+}
+
+// checkAltered returns errAltered if a shard has more altered keys than allowed.
+func checkAltered(shards []ShardStatus, allowed int) error {
+	worst := slices.MaxFunc(shards, func(a, b ShardStatus) int { return cmp.Compare(a.Altered, b.Altered) })
+	if worst.Altered > allowed {
+		return fmt.Errorf("%s of %s %w, and --max-altered is %d", plural.Count(worst.Altered, "key"), worst.Addr, errAltered, allowed)
+	}
+	return nil
+}
+
+// reportAltered names all altered keys. REQUIRES: the followers have stopped.
+func (im *importer) reportAltered() {
+	for _, f := range im.followers {
+		for _, line := range f.altered.describeAll() {
+			im.report(ImportStatus{Event: line})
+		}
+	}
 }
 
 func (a alteredKeys) describe(key replay.Key) string {

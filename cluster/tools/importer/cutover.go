@@ -79,7 +79,8 @@ func (im *importer) fence(ctx context.Context, sources []*session.Remote) ([]Sha
 	return after[1], nil
 }
 
-// complete returns when the target's primaries and healthy replicas have all that the sources had at the call.
+// complete returns when the target's primaries and healthy replicas have all that the sources had at the call. It fails if too many
+// keys are altered, which a write just before the pause can cause too.
 func (im *importer) complete(ctx context.Context, sources []*session.Remote) ([]ShardStatus, error) {
 	copied := make(chan error, 1)
 	go func() { copied <- im.copyLibraries(ctx, sources) }() // the followers have their own connections
@@ -90,7 +91,7 @@ func (im *importer) complete(ctx context.Context, sources []*session.Remote) ([]
 		}
 		return err
 	})
-	if err = cmp.Or(<-copied, err); err != nil {
+	if err = cmp.Or(<-copied, err, checkAltered(shards, im.MaxAltered)); err != nil {
 		return nil, err
 	}
 	return shards, im.copyIndexes(ctx)

@@ -87,7 +87,7 @@ func (f *follower) publish(phase string) {
 		f.status.LagBytes = -1
 	}
 	overflow := f.changes.Overflow != nil || f.verification != nil && f.verification.only != nil
-	f.status.Unverified = f.changes.Len()
+	f.status.Unverified, f.status.Altered = f.changes.Len(), len(f.altered)
 	if overflow || !f.verifyCopies {
 		f.status.Unverified = -1
 	}

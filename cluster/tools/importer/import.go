@@ -20,9 +20,8 @@ const (
 	// DefaultCutoverPause and DefaultHold are the defaults of ImportOptions.MaxPause and Hold.
 	DefaultCutoverPause = 900 * time.Millisecond
 	DefaultHold         = time.Hour
-	// DefaultMaxRecheck and DefaultMaxAltered are the defaults of ImportOptions.MaxRecheck and MaxAltered.
+	// DefaultMaxRecheck is the default of ImportOptions.MaxRecheck.
 	DefaultMaxRecheck = 5 * time.Minute
-	DefaultMaxAltered = 1_000_000
 
 	// importAttempts bounds the full copies after target failures, and those of one shard that never catches up.
 	importAttempts = 4
@@ -41,7 +40,7 @@ type ImportOptions struct {
 	Hold     time.Duration // how long the source stays paused after the cutover
 
 	MaxRecheck time.Duration // how long a cutover may wait for the verification of changed keys
-	MaxAltered int           // stop if a shard has more keys that cannot be copied exactly
+	MaxAltered int           // stop instead of cutting over if a shard has more keys that cannot be copied exactly
 
 	AutoCutover     bool            // cut over as soon as all shards are ready
 	Cutover, Verify <-chan struct{} // requests; a cutover waits until all shards are ready
@@ -70,6 +69,7 @@ type ShardStatus struct {
 	Recopied int64  `json:"recopied"`  // keys read from the source after the snapshot
 	Verified int64  `json:"verified"`  // keys that the latest verification found equal
 	Repaired int64  `json:"repaired"`  // keys that any verification found different
+	Altered  int    `json:"altered"`   // keys that are not copied exactly
 
 	Rechecked int64 `json:"rechecked"` // comparisons of changed keys, for a cutover, that found them equal
 	// Unverified counts the keys on which commands were replayed after their last verification. It is -1 if that is unknown.
@@ -131,7 +131,7 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 	if o.MaxPause < time.Millisecond || o.Hold < o.MaxPause {
 		return nil, session.Errorf("", "--max-pause must be at least 1ms, and --hold at least as long")
 	}
-	o.MaxRecheck, o.MaxAltered = cmp.Or(o.MaxRecheck, DefaultMaxRecheck), cmp.Or(o.MaxAltered, DefaultMaxAltered)
+	o.MaxRecheck = cmp.Or(o.MaxRecheck, DefaultMaxRecheck)
 	o.Source.SkipModuleKeys = o.Source.SkipModuleKeys || opts.SkipModuleKeys
 	s := &session.Session{Options: opts}
 	defer s.Disconnect()
@@ -266,7 +266,17 @@ func (im *importer) run(ctx context.Context) (Imported, error) {
 	if e, ok := errors.AsType[*session.Error](err); ok && e.Advice != "" {
 		advice = e.Advice + "\n" + advice
 	}
-	if err = backup.Interruption(ctx, err); u != nil {
+	altered := errors.Is(err, errAltered)
+	if altered {
+		im.reportAltered()
+		advice = alteredAdvice + "\n" + advice
+	}
+	err = backup.Interruption(ctx, err)
+	switch {
+	case u == nil:
+	case altered:
+		advice = u.Keep("the copy is complete apart from those keys") + "\n" + advice
+	default:
 		advice = im.abandon(ctx, u) + "\n" + advice
 	}
 	return Imported{}, session.Errorf(advice, "the import stopped: %v", err)
@@ -383,8 +393,8 @@ func (im *importer) supervise(ctx context.Context, events <-chan string) (Import
 			recheckFor = 0
 		}
 		result, err := im.cutover(ctx, status.Shards, recheckFor)
-		if err == nil {
-			return result, nil
+		if err == nil || errors.Is(err, errAltered) {
+			return result, err
 		}
 		if ctx.Err() != nil {
 			continue
@@ -413,6 +423,9 @@ func (im *importer) status() ImportStatus {
 		}
 		status.Shards = append(status.Shards, shard)
 		status.Ready = status.Ready && shard.Phase == phaseReady
+	}
+	if err := checkAltered(status.Shards, im.MaxAltered); err != nil {
+		status.Advice = "First correct or delete the altered keys on the source, or a cutover will stop the import: " + err.Error()
 	}
 	return status
 }
