@@ -89,6 +89,7 @@ func printImported(t *terminal, done importer.Imported, asJSON, strict bool) (er
 	for _, s := range done.Shards {
 		fmt.Fprintln(t.out, "  "+s.Addr)
 	}
+	printLines(t.out, "  ", done.Replicas)
 	if err != nil {
 		fmt.Fprintf(t.out, "[ERR] The cutover took %.1f ms, and the source is paused. Switch the applications, or run CLIENT UNPAUSE to go back.%s\n", done.PauseMs, importCaveats(done))
 	} else {

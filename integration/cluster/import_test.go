@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -330,20 +329,9 @@ func TestImportPausesTheSourceOnlyAfterACompleteCutover(t *testing.T) {
 	require.Equal(t, "OK", <-late)
 }
 
-func testImportNamesSentinelAndWhatIsWrongWithItsSource(t *testing.T, to *grid) {
+func testImportNamesWhatIsWrongWithItsSource(t *testing.T, to *grid) {
 	from := startPeer(t, proc.Redis(t))
 	dryRun := []string{"import", to.Nodes[0].Addr(), "--dry-run", "--from", from.Addr()}
-	subscriber := from.Dial()
-	for channel, warns := range []bool{false, true} {
-		_, err := subscriber.Do("SUBSCRIBE", []string{"news", "__sentinel__:hello"}[channel])
-		require.NoError(t, err)
-		require.Equal(t, warns, strings.Contains(to.Tool(dryRun...), "replica-priority 0"))
-		im := startImport(to, from.Addr())
-		im.await("Ready", "To cut over")
-		require.Equal(t, warns, regexp.MustCompile("Ready.*replica-priority 0.*To cut over").MatchString(im.Out.String()))
-		im.Signal(syscall.SIGTERM)
-		im.Code(proc.Patience)
-	}
 	from.Must("REPLICAOF", "127.0.0.1", proc.FreePort(t))
 	require.Contains(t, to.ToolFails(dryRun...), "Name the primary")
 	from.Must("CONFIG", "SET", "requirepass", "secret")

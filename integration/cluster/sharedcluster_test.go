@@ -33,7 +33,8 @@ func TestImportSources(t *testing.T) {
 	run := sharedGrid(t)
 	run("ImportCopiesReplacedVectors", testImportCopiesReplacedVectors)
 	run("ImportFromAnotherJSONModule", testImportFromAnotherJSONModule)
-	run("ImportNamesSentinelAndWhatIsWrongWithItsSource", testImportNamesSentinelAndWhatIsWrongWithItsSource)
+	run("ImportPausesTheReplicasThatSentinelCouldPromote", testImportPausesTheReplicasThatSentinelCouldPromote)
+	run("ImportNamesWhatIsWrongWithItsSource", testImportNamesWhatIsWrongWithItsSource)
 }
 
 func TestCrossShardOrderAndAtomicity(t *testing.T) {

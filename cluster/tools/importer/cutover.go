@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/tools/backup"
@@ -26,24 +27,30 @@ func (im *importer) cutover(ctx context.Context, shards []ShardStatus, recheckFo
 			return Imported{}, err
 		}
 	}
+	primaries := slices.Clone(s.Remotes)
+	replicas, err := im.sources[0].promotableReplicas(ctx, s, primaries[0]) // a source under Sentinel has one shard
+	if err != nil {
+		return Imported{}, err
+	}
 	_, targets := im.target.Primaries()
-	distance := session.MeasureDistance(ctx, slices.Concat(s.Remotes, targets), cutoverRoundTrips)
+	distance := session.MeasureDistance(ctx, slices.Concat(primaries, targets), cutoverRoundTrips)
 	// A rehearsal leaves little to do during the pause, and finds most failures without one.
 	rehearsal, cancel := context.WithTimeout(ctx, max(session.ReplyTimeout, im.MaxPause))
 	defer cancel()
 	if _, err := backup.ReleaseSharedLibraries(rehearsal, im.target, nil, true); err != nil { // complete loads those of the source
 		return Imported{}, err
 	}
-	if _, err := im.complete(rehearsal, s.Remotes); err != nil {
+	if _, err := im.complete(rehearsal, primaries); err != nil {
 		return Imported{}, err
 	}
 	began := time.Now()
 	im.setPauseDeadline(new(began.Add(recheckFor)))
 	paused, cancel := context.WithTimeout(ctx, im.MaxPause)
 	defer cancel()
-	shards, err := im.fence(paused, s.Remotes)
+	shards, err = im.fence(paused, primaries, replicas)
 	if err == nil {
-		return Imported{PauseMs: float64(time.Since(began).Microseconds()) / 1000, PausedUntil: began.Add(im.Hold).UTC(), Shards: shards}, nil
+		pauseMs := float64(time.Since(began).Microseconds()) / 1000
+		return Imported{PauseMs: pauseMs, PausedUntil: began.Add(im.Hold).UTC(), Shards: shards, Replicas: addrsOf(replicas)}, nil
 	}
 	im.setPauseDeadline(nil) // not after a success, when a difference could no longer be repaired
 	if session.Expired(paused) {
@@ -52,31 +59,46 @@ func (im *importer) cutover(ctx context.Context, shards []ShardStatus, recheckFo
 		}
 		err = fmt.Errorf("it did not finish within the --max-pause of %v: %w", im.MaxPause, err)
 	}
-	if err := session.OnAll(s.Remotes, func(_ int, r *session.Remote) error { return r.Do(context.WithoutCancel(ctx), "CLIENT", "UNPAUSE") }); err != nil {
-		im.report(ImportStatus{Event: fmt.Sprintf("the source may still be paused; run CLIENT UNPAUSE on its primaries: %v", err)})
+	all := slices.Concat(primaries, replicas)
+	if err := session.OnAll(all, func(_ int, r *session.Remote) error { return r.Do(context.WithoutCancel(ctx), "CLIENT", "UNPAUSE") }); err != nil {
+		im.report(ImportStatus{Event: fmt.Sprintf("the source may still be paused; run CLIENT UNPAUSE on %s: %v", strings.Join(addrsOf(all), ", "), err)})
 	}
 	return Imported{}, err
 }
 
-// fence starts with a pause that expires by itself, and extends it only once the target is complete.
-func (im *importer) fence(ctx context.Context, sources []*session.Remote) ([]ShardStatus, error) {
-	var after [2][]ShardStatus
-	for i, length := range []time.Duration{im.MaxPause, im.Hold} {
-		err := session.OnAll(sources, func(_ int, r *session.Remote) error {
-			// Await the reply past the deadline, so that CLIENT UNPAUSE cannot overtake this command on a new connection.
-			return r.Do(context.WithoutCancel(ctx), "CLIENT", "PAUSE", strconv.FormatInt(length.Milliseconds(), 10), "WRITE")
-		})
-		if err == nil {
-			after[i], err = im.complete(ctx, sources)
-		}
-		if err != nil {
+// fence starts with a pause that expires by itself, and extends it only once the target is complete. The replicas are paused in
+// between, so that they have had the time to apply the last writes, and one that hangs cannot prolong the primaries' pause.
+func (im *importer) fence(ctx context.Context, primaries, replicas []*session.Remote) ([]ShardStatus, error) {
+	if err := pauseWrites(ctx, primaries, im.MaxPause); err != nil {
+		return nil, err
+	}
+	before, err := im.complete(ctx, primaries)
+	if err != nil {
+		return nil, err
+	}
+	for _, rs := range [][]*session.Remote{replicas, primaries} {
+		if err := pauseWrites(ctx, rs, im.Hold); err != nil {
 			return nil, err
 		}
 	}
-	if !slices.EqualFunc(after[0], after[1], func(a, b ShardStatus) bool { return a.Commands == b.Commands }) {
+	after, err := im.complete(ctx, primaries)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.EqualFunc(before, after, func(a, b ShardStatus) bool { return a.Commands == b.Commands }) {
 		return nil, errors.New("the source accepted writes during the pause")
 	}
-	return after[1], nil
+	return after, nil
+}
+
+func pauseWrites(ctx context.Context, rs []*session.Remote, length time.Duration) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return session.OnAll(rs, func(_ int, r *session.Remote) error {
+		// Await the reply past the deadline, so that CLIENT UNPAUSE cannot overtake this command on a new connection.
+		return r.Do(context.WithoutCancel(ctx), "CLIENT", "PAUSE", strconv.FormatInt(length.Milliseconds(), 10), "WRITE")
+	})
 }
 
 // complete returns when the target's primaries and healthy replicas have all that the sources had at the call. It fails if too many

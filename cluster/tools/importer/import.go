@@ -89,6 +89,7 @@ type Imported struct {
 	PauseMs     float64       `json:"pause_ms"`     // from the start of the write pause until the target was complete
 	PausedUntil time.Time     `json:"paused_until"` // when the source accepts writes again
 	Shards      []ShardStatus `json:"shards"`
+	Replicas    []string      `json:"paused_replicas,omitempty"` // those that Sentinel could promote
 	Altered     []string      `json:"altered,omitempty"`         // one line for each key that is not copied exactly
 	Unverified  []string      `json:"unverified_keys,omitempty"` // one line for each key that ShardStatus.Unverified counts
 	Skipped     []string      `json:"skipped,omitempty"`         // the search indexes, module data and flags that are not copied, and a newer RDB version
@@ -119,9 +120,7 @@ type importer struct {
 	indexes   copiedIndexes
 	followers []*follower
 
-	// Immutable after PlanImport.
-	advice       string // see ImportStatus
-	hasLibraries bool   // the source had function libraries
+	hasLibraries bool // the source had function libraries; immutable after PlanImport
 }
 
 // PlanImport plans to copy the Redis or Valkey server at from, or its whole cluster, into the cluster of the node at addr, and to
@@ -171,10 +170,6 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 		return nil, err
 	}
 	plan.Warnings = append(plan.Warnings, warnings...)
-	if warning := im.sources[0].sentinelWarning(ctx); warning != "" {
-		plan.Warnf("%s", warning)
-		im.advice = sentinelAdvice
-	}
 	if existing > 0 {
 		if err := backup.PlanUndo(ctx, plan, im.target, &im.LoadOptions, true); err != nil {
 			return nil, err
@@ -190,6 +185,9 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 	}
 	plan.Stepf(">>> Copy %d keys of %d shards from %s into the cluster of %s, and follow their writes.", keys, len(im.sources), from, addr)
 	plan.Stepf(">>> At the cutover, pause writes on the source and leave them paused for %v.", o.Hold)
+	if err := im.planReplicaPause(ctx, plan); err != nil {
+		return nil, err
+	}
 	plan.HoldShape(ctx, im.target)
 	return plan, nil
 }
@@ -413,7 +411,7 @@ func (im *importer) supervise(ctx context.Context, events <-chan string) (Import
 }
 
 func (im *importer) status() ImportStatus {
-	status := ImportStatus{Ready: true, Advice: im.advice}
+	status := ImportStatus{Ready: true}
 	for _, f := range im.followers {
 		r := f.recheck.Load()
 		verifying := f.verifyRequested.Load() || r != nil && !r.settled.Load()

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/sextantdb/sextant/cluster/tools/backup"
 	"github.com/sextantdb/sextant/cluster/tools/follow"
@@ -38,6 +38,8 @@ type sourceShard struct {
 
 	primary *session.Remote
 	locator follow.Locator
+	// seenReplicas has the address of each replica that has been connected during the import. The cutover reads it too.
+	seenReplicas sync.Map
 }
 
 // surveySource returns the shards of the source and their number of keys.
@@ -157,10 +159,9 @@ func (s *sourceShard) head(ctx context.Context) (int64, error) {
 			return 0, err
 		}
 	}
-	for name, text := range info {
-		if port := session.Attribute(text, "port"); strings.HasPrefix(name, "slave") && port != "" && port != "0" {
-			s.locator.AddCandidate(net.JoinHostPort(session.Attribute(text, "ip"), port))
-		}
+	for _, addr := range replicasIn(info) {
+		s.locator.AddCandidate(addr)
+		s.seenReplicas.Store(addr, true)
 	}
 	s.locator.History = info["master_replid"]
 	return strconv.ParseInt(info["master_repl_offset"], 10, 64)
