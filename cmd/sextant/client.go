@@ -239,14 +239,16 @@ func (f *clientFlags) resolveServer(flags *pflag.FlagSet, t *terminal) error {
 	if f.pass != "" && !f.noAuthWarning {
 		fmt.Fprintln(t.err, "Warning: Using a password with '-a' or '-u' option on the command line interface may not be safe.")
 	}
+	f.addrs = []string{net.JoinHostPort(host, port)}
 	if err := f.complete(t); err != nil {
 		return err
 	}
-	f.opts.Network, f.opts.Addr = "tcp", net.JoinHostPort(host, port)
+	f.opts.Network, f.opts.Addr = "tcp", f.addrs[0]
 	if f.socket != "" {
 		f.opts.Network, f.opts.Addr = "unix", f.socket
 	}
 	f.opts.User, f.opts.Password, f.opts.TLS = f.user, cmp.Or(f.pass, os.Getenv("VALKEYCLI_AUTH")), f.tls
+	f.opts.Names = f.names
 	if passwords := session.PasswordCandidates(f.pass); f.passFile != "" && len(passwords) > 1 {
 		f.opts.SecondPassword = passwords[1]
 	}

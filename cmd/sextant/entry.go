@@ -102,6 +102,7 @@ func (l *login) addresses(args []string) (_ []string, err error) {
 		if args[i], err = l.adopt(args[i]); err != nil {
 			return nil, err
 		}
+		l.addrs = append(l.addrs, args[i])
 	}
 	return args, nil
 }

@@ -39,13 +39,14 @@ func importCommand(t *terminal) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			source.addrs = []string{from}
 			if err := source.readPassword(t, "SEXTANT_FROM_AUTH", "the source's password"); err != nil {
 				return err
 			}
 			if err := source.readCertificates(); err != nil {
-				return session.Errorf("The source's TLS flags are --from-tls, --from-cacert, --from-cert, --from-key and --from-insecure.", "source: %v", err)
+				return session.Errorf("The source's TLS flags are --from-tls, --from-cacert, --from-cert, --from-key, --from-sni and --from-insecure.", "source: %v", err)
 			}
-			o.Source = session.Options{User: source.user, Password: source.pass, TLS: source.tls}
+			o.Source = session.Options{User: source.user, Password: source.pass, TLS: source.tls, Names: source.names}
 			running, stop := context.WithCancel(context.Background())
 			defer stop()
 			o.Cutover, o.Verify = requestsBy(running, syscall.SIGUSR1), requestsBy(running, syscall.SIGUSR2)
@@ -71,6 +72,7 @@ func importCommand(t *terminal) *cobra.Command {
 	f.StringVar(&source.ca, "from-cacert", "", "like --cacert, for the source")
 	f.StringVar(&source.cert, "from-cert", "", "like --cert, for the source")
 	f.StringVar(&source.certKey, "from-key", "", "like --key, for the source")
+	f.StringVar(&source.sni, "from-sni", "", "like --sni, for the source")
 	f.BoolVar(&source.anyone, "from-insecure", false, "like --insecure, for the source")
 	f.BoolVar(&o.Flush, "flush", false, "delete the target's keys in all databases, and its function libraries and search indexes, first")
 	f.BoolVar(&o.NoVerify, "no-verify", false, "compare the data only on SIGUSR2")

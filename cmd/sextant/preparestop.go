@@ -29,7 +29,7 @@ func prepareStopCommand(t *terminal) *cobra.Command {
 			if err := l.complete(t); err != nil {
 				return err
 			}
-			opts := session.Options{User: l.user, Password: l.pass, PasswordFile: l.passFile, TLS: l.tls}
+			opts := session.Options{User: l.user, Password: l.pass, PasswordFile: l.passFile, TLS: l.tls, Names: l.names}
 			ctx, cancel := context.WithTimeout(c.Context(), timeout)
 			defer cancel()
 			defer time.Sleep(linger) // no signal says that all clients have followed

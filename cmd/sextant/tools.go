@@ -131,7 +131,9 @@ type login struct {
 	secure, anyone    bool
 	ca, cert, certKey string
 	caDir, sni        string
-	tls               *tls.Config // of complete; nil: in the clear
+	addrs             []string      // the nodes that the operator has named
+	tls               *tls.Config   // of complete; nil: in the clear
+	names             *client.Names // of complete; nil unless tls trusts the system's roots
 }
 
 func (l *login) flags(c *cobra.Command) {
@@ -153,13 +155,13 @@ func (l *login) credentialFlags(c *cobra.Command) {
 	c.Flags().StringVar(&l.certKey, "key", "", "private key file for --cert")
 	c.Flags().BoolVar(&l.anyone, "insecure", false, "skip verification of server certificates")
 	c.Flags().StringVar(&l.caDir, "cacertdir", "", "directory of CA certificates")
-	c.Flags().StringVar(&l.sni, "sni", "", "server name to send in the TLS handshake")
+	c.Flags().StringVar(&l.sni, "sni", "", "server name to send in the TLS handshake, and without --cacert to verify instead of the host")
 }
 
 // options returns the connection options that the flags describe.
 func (l *login) options(t *terminal, bar *progress) (session.Options, error) {
 	err := l.complete(t)
-	return session.Options{User: l.user, Password: l.pass, PasswordFile: l.passFile, TLS: l.tls, Progress: bar.set}, err
+	return session.Options{User: l.user, Password: l.pass, PasswordFile: l.passFile, TLS: l.tls, Names: l.names, Progress: bar.set}, err
 }
 
 // complete fills the password in from the terminal or the environment, and reads the certificates.
@@ -221,7 +223,11 @@ func (l *login) readCertificates() error {
 		return nil
 	}
 	l.tls = &tls.Config{InsecureSkipVerify: l.anyone, ServerName: l.sni}
-	if !l.anyone {
+	switch {
+	case l.anyone:
+	case l.ca == "" && l.caDir == "":
+		l.names = client.TrustNames(l.tls, l.addrs)
+	default:
 		roots, err := client.Authorities(l.ca, l.caDir)
 		if err != nil {
 			return session.Errorf("Name a PEM file with --cacert.", "%v", err)

@@ -2,6 +2,7 @@ package importer
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
@@ -105,6 +106,9 @@ func checkLibraries(ctx context.Context, shards []*sourceShard) (bool, error) {
 func connectAdvice(err error) string {
 	if session.LoginRejected(err) {
 		return "Set the source's password in SEXTANT_FROM_AUTH, or use --from-askpass. Its user is --from-user."
+	}
+	if errors.As(err, new(x509.HostnameError)) {
+		return "Use the name in the source's certificate, or give it with --from-sni. For a private CA, use --from-cacert."
 	}
 	return "Check the address. The source's credentials and TLS settings are the --from-* flags."
 }

@@ -41,6 +41,8 @@ func Advice(o *Options, err error) string {
 		return "Start the node, or correct the address."
 	case op != nil && op.Op == "dial":
 		return "Check the address, the network and any firewall."
+	case errors.As(err, new(x509.HostnameError)):
+		return "Use the name in the node's certificate, or give it with --sni. For a private CA, use --cacert."
 	case untrusted(err):
 		return "The node's certificate is not trusted. Check its validity, and name its CA with --cacert."
 	case op != nil && op.Op == "remote error":

@@ -9,12 +9,15 @@ import (
 	"strings"
 
 	"github.com/sextantdb/sextant/cluster/tools/archive"
+	"github.com/sextantdb/sextant/resp/client"
 )
 
 // Options say how to connect to the nodes and where to report progress.
 type Options struct {
 	User, Password string
 	TLS            *tls.Config // nil: plain TCP
+	// Names, if set, are those that TLS accepts. The session adds each node that it discovers.
+	Names *client.Names
 	// PasswordFile, if set, is read at each login, so that a running command follows a rotation. Password applies if that fails.
 	PasswordFile string
 	// MembersFile, if set, is where an archiver or a follower keeps the addresses of its cluster, so that it can start again after

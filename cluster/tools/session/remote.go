@@ -208,7 +208,12 @@ func (r *Remote) Nodes(ctx context.Context) ([]nodelist.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return manage.ParseNodes(v.Text())
+	nodes, err := manage.ParseNodes(v.Text())
+	for i := range nodes {
+		r.Opts.Names.Add(nodes[i].Host)
+		r.Opts.Names.Add(nodes[i].Name)
+	}
+	return nodes, err
 }
 
 // Setting returns the value of a directive, or "" if the node does not reveal it.

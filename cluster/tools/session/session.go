@@ -95,6 +95,8 @@ func (s *Session) ResolveAll(ctx context.Context, addrs []string) ([]*Remote, er
 	for i, addr := range addrs {
 		r := &Remote{Addr: addr, Opts: &s.Options}
 		rs[i] = r
+		host, _, _ := splitAddr(addr) // choose reports the error
+		s.Names.Add(host)
 		lookups.Go(func() { r.IP, r.Port, errs[i] = choose(ctx, addr) })
 	}
 	lookups.Wait()

@@ -28,6 +28,7 @@ const maxRedirects = 64
 type Options struct {
 	Network, Addr  string // "tcp" and host:port, or "unix" and a path
 	TLS            *tls.Config
+	Names          *client.Names // those that TLS accepts, or nil
 	ConnectTimeout time.Duration // 0 leaves the limit to the operating system
 	User, Password string
 	SecondPassword string // if set, the session tries it when the server rejects Password
@@ -82,6 +83,7 @@ func (s *Session) connect(ctx context.Context) error {
 	if opts.Timeout == 0 {
 		opts.Timeout = time.Hour // longer than any TCP connection timeout
 	}
+	s.opts.Names.Add(s.opts.Addr) // after a redirection or CONNECT
 	conn, err := client.Dial(ctx, s.opts.Addr, opts)
 	if err != nil {
 		return fmt.Errorf("Could not connect to Redis at %s: %s", s.opts.Addr, describe(err)) //nolint:staticcheck // scripts match redis-cli's text
