@@ -1,12 +1,17 @@
 package standbyctl
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/sextantdb/sextant/cluster/recovery/cut"
 	"github.com/sextantdb/sextant/cluster/recovery/standby"
 	"github.com/sextantdb/sextant/cluster/tools/archive"
+	"github.com/sextantdb/sextant/cluster/tools/feed"
 	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/cluster/tools/standbyclient"
 	"github.com/sextantdb/sextant/store/slot"
@@ -38,9 +43,64 @@ func (f *standbyFollower) checkGap(ctx context.Context, c *session.Cluster, gap 
 	if err != nil {
 		return err
 	}
-	bases, err := f.log.Bases(ctx)
-	if err != nil {
+	loss, err := findLostShard(ctx, f.log.Header, applied, gap, keys)
+	if loss == "" && err == nil {
+		loss, err = findEmptiedShard(ctx, f.log.Log, applied, keys)
+	}
+	if loss == "" {
 		return err
+	}
+	f.refused = gapRefusal{f.role.Epoch, gap, fmt.Errorf("the standby keeps its data, because %s. To use the standby's data, run "+
+		"sextant cluster promote --detach. To discard it, run sextant cluster restore --follow --accept-gap %d", loss, gap)}
+	return f.refused.err
+}
+
+// findLostShard describes a shard that has left the source in a gap after the object applied, or returns "". gap is the last Start.
+// A drained shard does not count, because it waits until the log has its handoffs. Key counts cannot show a lost one: its slots are
+// spread over the other shards, and clients refill them.
+func findLostShard(ctx context.Context, header func(context.Context, int64) (archive.Header, error), applied, gap int64, keys *[slot.Count]int64) (loss string, _ error) {
+	for gap > applied {
+		after, err := header(ctx, gap)
+		var before archive.Header
+		if err == nil {
+			before, err = header(ctx, gap-1)
+		}
+		if errors.As(err, new(*archive.ObjectError)) { // retention may have deleted the only other copy of the shard
+			return "the log no longer shows whether the active cluster has lost a shard: " + err.Error(), nil
+		} else if err != nil {
+			return "", err
+		}
+		if loss, err := describeDeparture(&before, &after, keys); loss != "" || err != nil {
+			return loss, err
+		}
+		gap = before.Start
+	}
+	return "", nil
+}
+
+// describeDeparture names a shard that only the object before a gap has, if the standby has keys in its slots.
+func describeDeparture(before, after *archive.Header, keys *[slot.Count]int64) (loss string, _ error) {
+	if before.Generation != after.Generation || before.Position == nil { // after a promotion, the shards are another cluster's
+		return "", nil
+	}
+	var from, to feed.Position
+	if err := cmp.Or(json.Unmarshal(before.Position, &from), json.Unmarshal(after.Position, &to)); err != nil {
+		return "", fmt.Errorf("reading the positions at gap %d: %w", after.Seq, err)
+	}
+	for _, shard := range from.Shards {
+		remains := slices.ContainsFunc(to.Shards, func(s *cut.Shard) bool { return s.ID == shard.ID })
+		if owned := &shard.Layout.Owned.Set; !remains && keysIn(archive.RangesOf(owned), keys) > 0 {
+			return "the active cluster has lost the shard with slots " + owned.Brief(), nil
+		}
+	}
+	return "", nil
+}
+
+// findEmptiedShard describes a shard that has too few keys in a base after the object applied, or returns "".
+func findEmptiedShard(ctx context.Context, log archive.Log, applied int64, keys *[slot.Count]int64) (loss string, _ error) {
+	bases, err := log.Bases(ctx)
+	if err != nil {
+		return "", err
 	}
 	for _, b := range slices.Backward(bases) {
 		if b.Err != nil || b.Seq <= applied {
@@ -48,15 +108,22 @@ func (f *standbyFollower) checkGap(ctx context.Context, c *session.Cluster, gap 
 		}
 		a, err := archive.Open(ctx, b.At)
 		if err != nil {
-			return err
+			return "", err
 		}
-		if loss := checkKeyCounts(a.Shards, keys); loss != nil {
-			f.refused = gapRefusal{f.role.Epoch, gap, fmt.Errorf("the standby keeps its data, because the active cluster may have restarted empty: %w. "+
-				"To use the standby's data, run sextant cluster promote --detach. To discard it, run sextant cluster restore --follow --accept-gap %d", loss, gap)}
-			return f.refused.err
+		if err := checkKeyCounts(a.Shards, keys); err != nil {
+			return "the active cluster may have restarted empty: " + err.Error(), nil
 		}
 	}
-	return nil
+	return "", nil
+}
+
+func keysIn(ranges archive.Ranges, keys *[slot.Count]int64) (sum int64) {
+	for _, r := range ranges {
+		for _, n := range keys[r[0] : r[1]+1] {
+			sum += n
+		}
+	}
+	return sum
 }
 
 func keysPerSlot(ctx context.Context, lanes []*standbyclient.Lane) (*[slot.Count]int64, error) {
@@ -78,13 +145,7 @@ func keysPerSlot(ctx context.Context, lanes []*standbyclient.Lane) (*[slot.Count
 // empty has new keys by the time of the base.
 func checkKeyCounts(shards []archive.Shard, keys *[slot.Count]int64) error {
 	for _, shard := range shards {
-		var have int64
-		for _, r := range shard.Slots {
-			for _, n := range keys[r[0] : r[1]+1] {
-				have += n
-			}
-		}
-		if 2*shard.Keys < have {
+		if have := keysIn(shard.Slots, keys); 2*shard.Keys < have {
 			return fmt.Errorf("a newer base has %d keys of %s, and the standby has %d", shard.Keys, shard.Addr, have)
 		}
 	}

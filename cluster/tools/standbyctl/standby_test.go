@@ -1,13 +1,17 @@
 package standbyctl
 
 import (
+	"context"
+	"encoding/json"
 	"io"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/cluster/membership/capacity"
+	"github.com/sextantdb/sextant/cluster/recovery/cut"
 	"github.com/sextantdb/sextant/cluster/recovery/standby"
 	"github.com/sextantdb/sextant/cluster/tools/archive"
 	"github.com/sextantdb/sextant/cluster/tools/archiver"
@@ -39,6 +43,53 @@ func TestOneEmptiedShardCountsAsALoss(t *testing.T) {
 	for left, lost := range map[int64]bool{0: true, 49: true, 50: false, 200: false} {
 		shards := []archive.Shard{{Slots: archive.Ranges{{0, 9}}, Keys: 1000}, {Slots: archive.Ranges{{10, slot.Count - 1}}, Keys: left}}
 		require.Equal(t, lost, checkKeyCounts(shards, keys) != nil, left)
+	}
+}
+
+func TestAShardThatLeavesInAGapCountsAsALoss(t *testing.T) {
+	keys := &[slot.Count]int64{'a': 1, 'b': 1}
+	// An object is its shards, each of which owns the slot of its letter. A gap precedes one with "|", and a promotion one with "!".
+	for objects, want := range map[string]string{
+		"ab |ab":       "",
+		"ab a |a":      "",
+		"abc |ab":      "",
+		"ab |!xy":      "",
+		"ab |a":        "slots 98",
+		"ab |ac":       "slots 98",
+		"ab |a a |a a": "slots 98",
+		"ab - |ab":     "no longer shows",
+	} {
+		log := map[int64]archive.Header{}
+		h := archive.Header{Start: 1}
+		for object := range strings.FieldsSeq(objects) {
+			h.Seq++
+			h.Generation += int64(strings.Count(object, "!"))
+			if object[0] == '|' {
+				h.Start = h.Seq
+			}
+			var at cut.Position
+			for _, id := range strings.Trim(object, "|!") {
+				layout := new(cut.Layout)
+				layout.Owned.Add(slot.Slot(id))
+				at.Shards = append(at.Shards, &cut.Shard{ID: string(id), Layout: layout})
+			}
+			var err error
+			h.Position, err = json.Marshal(at)
+			require.NoError(t, err)
+			if object != "-" {
+				log[h.Seq] = h
+			}
+		}
+		header := func(_ context.Context, seq int64) (archive.Header, error) {
+			if h, ok := log[seq]; ok {
+				return h, nil
+			}
+			return archive.Header{}, &archive.ObjectError{Seq: seq, Defect: archive.Missing}
+		}
+		loss, err := findLostShard(t.Context(), header, 1, h.Start, keys)
+		require.NoError(t, err)
+		require.Contains(t, loss, want, objects)
+		require.Equal(t, want == "", loss == "", objects)
 	}
 }
 
