@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
@@ -22,19 +23,54 @@ const (
 	serverID = 999
 )
 
+func inImage() bool { return os.Getenv(modeEnv) == "image" || os.Getenv(modeEnv) == "entrypoint" }
+
 // Options returns the options for loading the configuration of this process.
 func Options() config.LoadOptions {
-	mode := os.Getenv(modeEnv)
-	o := config.LoadOptions{Unprotected: mode == "image" || mode == "entrypoint", PasswordVariable: passwordVariable()}
-	if mode == "entrypoint" && os.Geteuid() == 0 && os.Getenv("SKIP_DROP_PRIVS") == "" {
+	o := config.LoadOptions{Unprotected: inImage() && PasswordVariable() == ""}
+	if os.Getenv(modeEnv) == "entrypoint" && os.Geteuid() == 0 && os.Getenv("SKIP_DROP_PRIVS") == "" {
 		o.Prepare = dropRoot
 	}
 	return o
 }
 
-// Load loads the configuration of this process with Options. If root may not read it, Load tries as serverID, which is how the official
-// images read it. Root is refused without the capability DAC_OVERRIDE, and on NFS with root squash.
+// Load loads the configuration of this process with Options, and with the flags in the environment.
 func Load(args []string, cwd string, stdin io.Reader) (*config.Config, error) {
+	c, err := load(withVariables(args), cwd, stdin)
+	if err != nil {
+		return nil, err
+	}
+	v := c.Now()
+	mayHavePassword := v.RequirePass != "" || v.ACLFile != "" || len(c.Users) > 0
+	if name := PasswordVariable(); name != "" && !mayHavePassword && !c.Sentinel {
+		c.Warnings = append(c.Warnings, "WARNING: "+name+" sets no password in this image, and keeps protected mode on by default. Use --requirepass.")
+	}
+	return c, nil
+}
+
+// withVariables adds the flags that the images of Redis Stack and Bitnami take from the environment for a data node. They precede
+// the command's own flags, which therefore win. A variable that the command has already expanded is not added again.
+func withVariables(args []string) []string {
+	if !inImage() || slices.Contains(args, "--sentinel") {
+		return args
+	}
+	firstFlag := slices.IndexFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "--") })
+	if firstFlag < 0 {
+		firstFlag = min(len(args), 1) // after the configuration file
+	}
+	var flags []string
+	for _, name := range []string{"REDIS_ARGS", "REDIS_EXTRA_FLAGS"} {
+		words := strings.Fields(os.Getenv(name))
+		if !strings.Contains(" "+strings.Join(args, " ")+" ", " "+strings.Join(words, " ")+" ") {
+			flags = append(flags, words...)
+		}
+	}
+	return slices.Concat(args[:firstFlag], flags, args[firstFlag:])
+}
+
+// load tries as serverID if root may not read the configuration, which is how the official images read it. Root is refused without
+// the capability DAC_OVERRIDE, and on NFS with root squash.
+func load(args []string, cwd string, stdin io.Reader) (*config.Config, error) {
 	o := Options()
 	var consumed bytes.Buffer
 	c, err := o.Load(args, cwd, io.TeeReader(stdin, &consumed))
@@ -51,19 +87,13 @@ func Load(args []string, cwd string, stdin io.Reader) (*config.Config, error) {
 	return o.Load(args, cwd, io.MultiReader(&consumed, stdin))
 }
 
-// passwordVariable returns the name of a variable that turns authentication on in Bitnami's images or Redis Stack's, or "".
-func passwordVariable() string {
+// PasswordVariable returns the name of a variable that turns authentication on in Bitnami's images, or "". This image does not apply
+// it, because a shared env_file often sets it for another server. Laravel's .env files spell an absent password as null.
+func PasswordVariable() string {
 	for _, prefix := range []string{"REDIS_", "VALKEY_"} {
 		for _, suffix := range []string{"PASSWORD", "PASSWORD_FILE", "ACLFILE"} {
-			if os.Getenv(prefix+suffix) != "" {
+			if value := strings.ToLower(os.Getenv(prefix + suffix)); inImage() && !slices.Contains([]string{"", "null", "(null)"}, value) {
 				return prefix + suffix
-			}
-		}
-	}
-	for _, name := range []string{"REDIS_ARGS", "REDIS_EXTRA_FLAGS"} {
-		for _, flag := range []string{"--requirepass", "--aclfile", "--user"} {
-			if strings.Contains(os.Getenv(name), flag) {
-				return name
 			}
 		}
 	}
