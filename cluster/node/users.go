@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"go.uber.org/zap"
@@ -78,8 +79,11 @@ func (f *front) readACLFile(name string) ([]acl.Change, error) {
 	return applyACLFile(f, name, text)
 }
 
+// defaultUserLine matches the definition of the default user in an ACL file. It overrides requirepass, but not requirepass-file.
+var defaultUserLine = regexp.MustCompile(`(^|[\r\n])[ \t]*user default(\s|$)`)
+
 func applyACLFile(f *front, name, text string) ([]acl.Change, error) {
-	if v := f.cfg.Now(); v.RequirePassFile != "" && v.RequirePass != "" {
+	if v := f.cfg.Now(); v.RequirePass != "" && (v.RequirePassFile != "" || !defaultUserLine.MatchString(text)) {
 		text = secrets.WithPassword(text, v.RequirePass)
 	}
 	if f.loadACL != nil {

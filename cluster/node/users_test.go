@@ -178,3 +178,19 @@ func TestRulesChangeWhileClientsRun(t *testing.T) {
 	close(stop)
 	group.Wait()
 }
+
+func TestRequirePassAppliesUnlessTheACLFileHasADefaultUser(t *testing.T) {
+	dir := t.TempDir()
+	file := write(t, dir, "users.acl", "# user default on nopass\nuser default2 on >other +@all\n")
+	s := serve(t, "aclfile", file, "requirepass", "secret")
+	admin := s.dial()
+	require.Contains(t, admin.do("PING"), "NOAUTH")
+	require.Equal(t, "OK", admin.do("AUTH", "secret"))
+	require.Equal(t, "OK", admin.do("ACL", "LOAD"))
+	require.Contains(t, s.dial().do("PING"), "NOAUTH")
+
+	write(t, dir, "users.acl", "user app on\r\n user default on >own +@all\r\n")
+	require.Equal(t, "OK", admin.do("ACL", "LOAD"))
+	require.Contains(t, s.dial().do("AUTH", "secret"), "WRONGPASS")
+	require.Equal(t, "OK", s.dial().do("AUTH", "own"))
+}
