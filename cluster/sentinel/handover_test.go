@@ -114,6 +114,29 @@ func TestPromotionThatOutlastsThePauseIsUndone(t *testing.T) {
 	require.Zero(t, primary.follows)
 }
 
+func TestStalledSentinelAnnouncesNoPromotionAfterThePause(t *testing.T) {
+	w, primary, replica, sentinel := watchedPair(t)
+	delayPromotion(w, primary, replica, sentinel)
+	replica.resume()
+	sentinel.stop()
+	w.run(maxPause + 1000)
+	sentinel.resume()
+	require.NotContains(t, strings.Join(w.log, "\n"), itoa(sentinel.port)+" +promoted-slave")
+}
+
+func TestOffsetFromBeforeThePauseDoesNotCount(t *testing.T) {
+	w, primary, replica, sentinel := watchedPair(t)
+	replica.offset = 300 // of an earlier history
+	w.run(11000)
+	replica.offset = 100
+	replica.stop()
+	sentinel.orderFailover()
+	w.run(500)
+	replica.resume()
+	w.run(500)
+	require.Equal(t, primary.port, replica.follows)
+}
+
 func TestFailoverToAReplicaThatStaysBehindIsAbandoned(t *testing.T) {
 	w, primary, replica, sentinel := watchedPair(t)
 	sentinel.orderFailover()
