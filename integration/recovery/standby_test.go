@@ -34,7 +34,7 @@ func TestBackupOfStandbyIsAtOneCut(t *testing.T) {
 	advance(`{"seq":2,"time_ms":1700000001000}`)
 	dir := t.TempDir()
 	n.Must("ACL", "SETUSER", "backup", "on", ">secret", "+ping", "+info", "+cluster|nodes", "+cluster|info", "+client|pause", "+client|unpause", "+replconf", "+psync")
-	backUp(c, n, dir, "--user", "backup", "--pass", "secret")
+	backUp(c, n, dir, "--user", "backup", "--pass", "secret", "--skip-users")
 	require.Contains(t, c.Tool("verify-backup", dir, "--json"), "2023-11-14T22:13:21Z")
 	backUp(c, n, t.TempDir())
 	require.Equal(t, "1700000001", n.Info("last_backup_time"))
