@@ -29,8 +29,8 @@ func importCommand(t *terminal) *cobra.Command {
 			"the source, completes the target and exits with status 0. Then switch the applications to the target.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			if o.MaxRecheck <= 0 || o.MaxAltered <= 0 {
-				return session.Errorf("", "--max-recheck and --max-altered must be positive")
+			if o.MaxRecheck <= 0 || o.MaxAltered < 0 {
+				return session.Errorf("", "--max-recheck must be positive, and --max-altered must not be negative")
 			}
 			if err := checkLocalPath(o.UndoDir); err != nil {
 				return err
@@ -39,13 +39,14 @@ func importCommand(t *terminal) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			source.addrs = []string{from}
 			if err := source.readPassword(t, "SEXTANT_FROM_AUTH", "the source's password"); err != nil {
 				return err
 			}
 			if err := source.readCertificates(); err != nil {
-				return session.Errorf("The source's TLS flags are --from-tls, --from-cacert, --from-cert, --from-key and --from-insecure.", "source: %v", err)
+				return session.Errorf("The source's TLS flags are --from-tls, --from-cacert, --from-cert, --from-key, --from-sni and --from-insecure.", "source: %v", err)
 			}
-			o.Source = session.Options{User: source.user, Password: source.pass, TLS: source.tls}
+			o.Source = session.Options{User: source.user, Password: source.pass, TLS: source.tls, Names: source.names}
 			running, stop := context.WithCancel(context.Background())
 			defer stop()
 			o.Cutover, o.Verify = requestsBy(running, syscall.SIGUSR1), requestsBy(running, syscall.SIGUSR2)
@@ -71,6 +72,7 @@ func importCommand(t *terminal) *cobra.Command {
 	f.StringVar(&source.ca, "from-cacert", "", "like --cacert, for the source")
 	f.StringVar(&source.cert, "from-cert", "", "like --cert, for the source")
 	f.StringVar(&source.certKey, "from-key", "", "like --key, for the source")
+	f.StringVar(&source.sni, "from-sni", "", "like --sni, for the source")
 	f.BoolVar(&source.anyone, "from-insecure", false, "like --insecure, for the source")
 	f.BoolVar(&o.Flush, "flush", false, "delete the target's keys in all databases, and its function libraries and search indexes, first")
 	f.BoolVar(&o.NoVerify, "no-verify", false, "compare the data only on SIGUSR2")
@@ -79,7 +81,7 @@ func importCommand(t *terminal) *cobra.Command {
 	f.DurationVar(&o.MaxPause, "max-pause", importer.DefaultCutoverPause, "abandon a cutover that takes longer, and resume writes")
 	f.DurationVar(&o.Hold, "hold", importer.DefaultHold, "how long writes on the source stay paused after the cutover")
 	f.DurationVar(&o.MaxRecheck, "max-recheck", importer.DefaultMaxRecheck, "how long a cutover may wait for the verification of changed keys")
-	f.IntVar(&o.MaxAltered, "max-altered", importer.DefaultMaxAltered, "stop if a shard has more keys that cannot be copied exactly")
+	f.IntVar(&o.MaxAltered, "max-altered", 0, "accept up to `N` keys in each shard that cannot be copied exactly; with more, stop before the cutover")
 	_ = c.MarkFlagRequired("from") // fails only for an unknown flag
 	return c
 }

@@ -2,12 +2,13 @@ package importer
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/sextantdb/sextant/cluster/tools/backup"
 	"github.com/sextantdb/sextant/cluster/tools/follow"
@@ -38,6 +39,8 @@ type sourceShard struct {
 
 	primary *session.Remote
 	locator follow.Locator
+	// seenReplicas has the address of each replica that has been connected during the import. The cutover reads it too.
+	seenReplicas sync.Map
 }
 
 // surveySource returns the shards of the source and their number of keys.
@@ -104,6 +107,9 @@ func connectAdvice(err error) string {
 	if session.LoginRejected(err) {
 		return "Set the source's password in SEXTANT_FROM_AUTH, or use --from-askpass. Its user is --from-user."
 	}
+	if errors.As(err, new(x509.HostnameError)) {
+		return "Use the name in the source's certificate, or give it with --from-sni. For a private CA, use --from-cacert."
+	}
 	return "Check the address. The source's credentials and TLS settings are the --from-* flags."
 }
 
@@ -157,10 +163,9 @@ func (s *sourceShard) head(ctx context.Context) (int64, error) {
 			return 0, err
 		}
 	}
-	for name, text := range info {
-		if port := session.Attribute(text, "port"); strings.HasPrefix(name, "slave") && port != "" && port != "0" {
-			s.locator.AddCandidate(net.JoinHostPort(session.Attribute(text, "ip"), port))
-		}
+	for _, addr := range replicasIn(info) {
+		s.locator.AddCandidate(addr)
+		s.seenReplicas.Store(addr, true)
 	}
 	s.locator.History = info["master_replid"]
 	return strconv.ParseInt(info["master_repl_offset"], 10, 64)
