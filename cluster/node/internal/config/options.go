@@ -6,18 +6,12 @@ const protectedModeName = "protected-mode"
 type LoadOptions struct {
 	// Unprotected makes "no" the default of protected-mode. A cluster node ignores it, because it would open the bus.
 	Unprotected bool
-	// PasswordVariable names an environment variable that would set a password in another image. Unless the configuration has a
-	// password, the log warns of it. The server still serves, because a shared env_file often sets such a variable.
-	PasswordVariable string
 	// Prepare, if set, runs after parsing and before any file is created.
 	Prepare func(*Config, *Values) error
 }
 
 func (o LoadOptions) apply(c *Config, v *Values) error {
 	c.unprotected = o.Unprotected && !v.ClusterEnabled && !c.Sentinel
-	if c.unprotected && o.PasswordVariable != "" && v.RequirePass == "" && v.RequirePassFile == "" {
-		c.Warnings = append(c.Warnings, "WARNING: "+o.PasswordVariable+" sets no password in this image. Use --requirepass.")
-	}
 	if c.unprotected && !c.named[protectedModeName] {
 		v.ProtectedMode = false
 		c.Warnings = append(c.Warnings, "Protected mode is off by default in this image. Unless a password is set, any client that reaches the port has full access.")

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/sextantdb/sextant/cluster/node/internal/container"
 	"github.com/sextantdb/sextant/resp"
 )
 
@@ -21,10 +22,12 @@ func inContainer() bool { return os.Getenv("container") != "" }
 
 // ProtectedMode returns the reply to a client that protected mode refuses. Clients match its first sentence, which is always Redis's.
 func ProtectedMode() resp.Error {
-	if !inContainer() {
+	first, _, _ := strings.Cut(string(resp.ErrDenied), ". ")
+	if name := container.PasswordVariable(); name != "" {
+		first += ". " + name + " is set, but this image does not take a password from it"
+	} else if !inContainer() {
 		return resp.ErrDenied
 	}
-	first, _, _ := strings.Cut(string(resp.ErrDenied), ". ")
 	return resp.Error(first + ". This server runs in a container, so connections from other containers and through published ports are not local. " +
 		"Add '--requirepass PASSWORD' to the container's command ('command:' in a Compose file), and give clients that password. " +
 		"If only trusted clients can reach the port, you can add '--protected-mode no' instead, which is the default of the Redis and Valkey images.")

@@ -22,6 +22,9 @@ func TestProtectedModeKeepsTheFirstSentence(t *testing.T) {
 	first, advice, _ := strings.Cut(string(ProtectedMode()), ". ")
 	assert.Equal(t, "DENIED Redis is running in protected mode because protected mode is enabled and no password is set for the default user", first)
 	assert.Contains(t, advice, "'--requirepass PASSWORD' to the container's command")
+	t.Setenv("SEXTANT_COMPAT", "image")
+	t.Setenv("REDIS_PASSWORD", "secret")
+	assert.Contains(t, ProtectedMode(), first+". REDIS_PASSWORD is set")
 }
 
 func TestAdviceForADeniedFile(t *testing.T) {
