@@ -26,7 +26,7 @@ func embedded(t *testing.T, o Options) (*Instance, *client) {
 func TestEmbeddedNodeKeepsItsData(t *testing.T) {
 	t.Parallel()
 	core, logged := logs.New(zap.InfoLevel)
-	o := Options{Dir: filepath.Join(t.TempDir(), "new"), Logger: zap.New(core)}
+	o := Options{Dir: filepath.Join(t.TempDir(), "new"), Logger: zap.New(core), Config: "appendonly no"}
 	in, c := embedded(t, o)
 	require.Equal(t, 1, logged.FilterMessage("Ready to accept connections tcp").FilterField(zap.String("node", in.Addr())).Len())
 	require.Equal(t, "OK", c.do("SET", "k", "v"))

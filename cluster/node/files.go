@@ -41,6 +41,8 @@ func (s replStorage) KeepFiles(current *rdb.Replication, primaryHas func(*rdb.Re
 	}
 }
 
+func (s replStorage) FileReceived() { s.n.files.ReceivedRDB() }
+
 func (s replStorage) SyncFailed(err error) { s.n.files.ReleaseKeptIfFull(err) }
 
 // saveResumePoint runs at shutdown, after the AOF was made durable up to the journal total flushed.

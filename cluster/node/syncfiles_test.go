@@ -81,7 +81,7 @@ func TestShutdownDuringALoadBesideTheOldData(t *testing.T) {
 				r.repl.Promote(nil)
 			}
 			r.shutDownCleanly(words...)
-			r = r.again()
+			r = r.again() // keeps the AOF if it had one
 			require.Equal(t, wantKeys, r.dial().do("DBSIZE"))
 			require.Equal(t, wantKeys == "1", r.boot.Recovery.Complete)
 		})

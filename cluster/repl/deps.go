@@ -83,6 +83,8 @@ type Storage interface {
 	Save(ctx context.Context, w io.Writer, req SaveRequest) error
 	// Supersede runs rename, which replaces the node's RDB file, while no save can do the same.
 	Supersede(rename func() error) error
+	// FileReceived announces that the RDB file is now durably the one from a full sync, which has yet to be loaded.
+	FileReceived()
 	// Fsynced returns the offset up to which the append-only file is durable, and whether it is enabled.
 	Fsynced() (offset int64, on bool)
 	// StreamAwaited announces that something may depend on the stream so far being in the AOF, which may otherwise put off writing

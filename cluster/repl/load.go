@@ -385,6 +385,7 @@ func (l *link) keepFile(f *rdbFile, path string) error {
 	if err := syncName(l.e.disk, path); err != nil {
 		return fmt.Errorf("Failed trying to sync DB directory %s in MASTER <-> REPLICA synchronization: %w", filepath.Dir(path), err)
 	}
+	l.e.storage.FileReceived()
 	return nil
 }
 

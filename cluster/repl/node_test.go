@@ -65,6 +65,7 @@ type testStorage struct {
 
 func (s *testStorage) Exclusive(f func())                { s.exclusive(f) }
 func (*testStorage) Supersede(rename func() error) error { return rename() }
+func (*testStorage) FileReceived()                       {}
 func (*testStorage) StreamAwaited()                      {}
 func (*testStorage) PromiseSettled()                     {}
 func (*testStorage) SyncFailed(error)                    {}

@@ -56,7 +56,7 @@ func TestAdoptedDirectoryStaysReadableByValkey(t *testing.T) {
 			}
 			valkey.Shutdown("SAVE")
 
-			proc.NewNode(t, "--rdb-dialect", "redis").In(valkey.Dir).Start().Shutdown("SAVE")
+			proc.NewNode(t, "--rdb-dialect", "redis", "--appendonly", "no").In(valkey.Dir).Start().Shutdown("SAVE")
 			require.Equal(t, "4", startPeer(t, laterPeer(t, "redis"), "--dir", valkey.Dir).Do("DBSIZE"))
 		})
 	}

@@ -223,7 +223,7 @@ func TestAbandonedMigrationIsReturned(t *testing.T) {
 
 func TestAsyncMigrationWaitsForReplicas(t *testing.T) {
 	t.Parallel()
-	m := newSlotMove(t, 1)
+	m := newSlotMove(t, 1, "--cluster-consistency", "async")
 	m.open()
 	for copies, primary := range []*proc.Node{m.source, m.target} {
 		replica := m.ReplicaOf(primary)

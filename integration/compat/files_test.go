@@ -175,7 +175,10 @@ func refuses(t *testing.T, ours bool, dir, text string, directives ...string) {
 	}
 	s := proc.NewNodeOf(t, program, append([]string{"--save", ""}, directives...)...).In(dir).Launch()
 	require.Equal(t, 1, s.ExitCode(), "%s", s.Out)
-	require.Equal(t, before, snapshotOf(t, dir))
+	after, lock := snapshotOf(t, dir), filepath.Join(dir, ".appendonlydir.appendonly.aof.lock")
+	delete(before, lock) // it names the last server's port
+	delete(after, lock)
+	require.Equal(t, before, after)
 }
 
 // snapshotOf is every file below a directory.

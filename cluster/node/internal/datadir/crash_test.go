@@ -290,6 +290,8 @@ func (s *server) syncFromFile() {
 	s.must(errors.Join(file.Sync(), file.Close()))
 	s.must(s.files.Saver.Supersede(func() error { return s.fs.Rename(temp("from"), v.rdbPath()) }))
 	s.must(s.fs.SyncDir(v.Dir))
+	s.ReceivedRDB()
+	s.promise(func(p *promises) { p.durable++ }) // a start must load the received file
 	s.must(s.aof.AdoptBase(temp("base"), func(cut func()) error {
 		s.addKey()
 		s.journal.Reset(journal.History{ID: strings.Repeat("c", 40)}, 0, false)

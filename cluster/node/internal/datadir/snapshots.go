@@ -178,6 +178,18 @@ func (d *Dir) aofIsCurrent() {
 	d.recordSnapshots(v, knownSnapshot{Fingerprint: d.rdbFingerprint(v)})
 }
 
+// ReceivedRDB records that the RDB file comes from a full sync, so that a start prefers it until the AOF changes.
+func (d *Dir) ReceivedRDB() {
+	v, t := d.settings(), &d.snapshots
+	if !v.AppendOnly {
+		return
+	}
+	_ = d.aof.Flush(false) // the stamp must include the old stream; failures are logged
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	d.recordSnapshots(v, knownSnapshot{d.rdbFingerprint(v), d.aofOnDisk(v).sizes()})
+}
+
 // AcceptBackup records an RDB file that a backup job has written over the node's own, if it is from the given replication history.
 // The AOF has all of that history. Call it regularly while the node serves.
 func (d *Dir) AcceptBackup(history string) {
@@ -192,6 +204,9 @@ func (d *Dir) AcceptBackup(history string) {
 		return
 	}
 	t.examined = file
+	if _, known := d.readResumeFile(resumePath(v)).about(v).find(d.rdbFingerprint(v)); known {
+		return
+	}
 	if at, _ := d.files.Loader.PeekPosition(v.rdbPath()); at == nil || at.ID != history { // the next start reports such a file
 		return
 	}
