@@ -136,7 +136,7 @@ func (n *node) watchPersistence() {
 	config.Watch(c, stopsWritesOnSaveError, func(bool) { n.refreshGates() })
 	config.WatchTransition(c, func(v *config.Values) bool { return v.AppendOnly }, func(_, v *config.Values) error { return n.switchAOF(v) })
 	config.Watch(c, func(v *config.Values) string { return v.DBFilename }, func(string) {
-		if _, on := n.aof.Fsynced(); on && !n.aof.Waiting() {
+		if n.aof.Complete() {
 			n.files.OwnAOF() // the next start may have either name
 		}
 	})

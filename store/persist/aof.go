@@ -447,6 +447,13 @@ func (a *AOF) Close() error {
 	return err
 }
 
+// Complete reports whether the AOF is on, and has its base.
+func (a *AOF) Complete() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.state == AOFOn
+}
+
 // Waiting reports whether the first base is not complete yet.
 func (a *AOF) Waiting() bool {
 	a.mu.Lock()

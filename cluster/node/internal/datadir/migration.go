@@ -79,11 +79,10 @@ func (f *MigrationFiles) Store(ctx context.Context) error {
 // syncLog syncs the append-only file under any appendfsync, unless it has no base yet or fsync is suspended.
 func (f *MigrationFiles) syncLog(v Settings, saving bool) (done bool, _ error) {
 	log, began := f.Dir.aof, time.Now()
-	usable := func() bool { _, on := log.Fsynced(); return on && !log.Waiting() }
-	if !usable() || v.NoFsyncOnRewrite && (saving || log.Rewriting()) {
+	if !log.Complete() || v.NoFsyncOnRewrite && (saving || log.Rewriting()) {
 		return false, nil
 	}
-	if err := log.Flush(true); err != nil || !usable() {
+	if err := log.Flush(true); err != nil || !log.Complete() {
 		return false, err
 	}
 	f.syncedAt.Store(&began)

@@ -99,8 +99,7 @@ func (d *Dir) MarkAlways() {
 // syncsAlways reports whether appendfsync always applies to a complete AOF. The directive alone does not show
 // that: it is set before the AOF is enabled, and while the node loads or has damaged files.
 func (d *Dir) syncsAlways(v Settings) bool {
-	_, enabled := d.aof.Fsynced()
-	return enabled && v.AppendOnly && v.FsyncAlways && !d.aof.Waiting()
+	return v.AppendOnly && v.FsyncAlways && d.aof.Complete()
 }
 
 // AOFComplete has the contract of persist.AOFObserver.Complete.

@@ -195,7 +195,7 @@ func (d *Dir) ReceivedRDB() {
 func (d *Dir) AcceptBackup(history string) {
 	v, t := d.settings(), &d.snapshots
 	file, err := d.fs.Stat(v.rdbPath())
-	if _, on := d.aof.Fsynced(); err != nil || !on || d.aof.Waiting() {
+	if err != nil || !d.aof.Complete() {
 		return
 	}
 	t.mu.Lock()
@@ -264,8 +264,8 @@ func (d *Dir) classifySave(v Settings, present string) (old []knownSnapshot, nex
 	aofHasGrown := t.idleAOF != "" && t.idleAOF != stamp
 	t.sharesAOF = t.sharesAOF || !v.AppendOnly && (aofHasGrown || aof.Locked(v.Dir, v.AppendDirname, v.AppendFilename))
 	next.Fingerprint = anyFingerprint
-	switch _, on := d.aof.Fsynced(); {
-	case on && !d.aof.Waiting() || t.sharesAOF:
+	switch {
+	case d.aof.Complete() || t.sharesAOF:
 	case d.files.Saver.Changes() != t.loadedChanges:
 		next.Supersedes = stamp
 	default: // the same data as at the start, as when a server has been started without its configuration by mistake
