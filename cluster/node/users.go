@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"go.uber.org/zap"
@@ -55,7 +56,11 @@ func (f *front) loadUsers(v *config.Values) error {
 		}
 		var lines []string
 		for _, u := range f.acl.Users() {
-			lines = append(lines, config.JoinArgs(strings.Split(u.Name+" "+u.Text(), " ")...))
+			rules := strings.Split(u.Text(), " ")
+			if u.Name == acl.DefaultName && v.RequirePassFile != "" { // a start takes the password from that file
+				rules = slices.DeleteFunc(rules, func(rule string) bool { return strings.HasPrefix(rule, "#") })
+			}
+			lines = append(lines, config.JoinArgs(append([]string{u.Name}, rules...)...))
 		}
 		return lines
 	}

@@ -34,7 +34,7 @@ func (c *Config) loadPasswordFile(v *Values) error {
 	if masterAuthFollows(v) {
 		v.MasterAuth = password
 	}
-	v.RequirePass = password
+	v.RequirePass, v.filePassword = password, password
 	return nil
 }
 
@@ -47,5 +47,14 @@ func SetPassword(c *Config, password string) error {
 	if refusal := c.Set(params, false, false); refusal != "" {
 		return refusal
 	}
+	c.Change(func(v *Values) { v.filePassword = password })
 	return nil
+}
+
+// comesFromPasswordFile reports whether CONFIG REWRITE must omit a directive, because a start takes its value from requirepass-file.
+func comesFromPasswordFile(v *Values, name string) bool {
+	if v.RequirePassFile == "" {
+		return false
+	}
+	return name == "requirepass" || name == "masterauth" && (masterAuthFollows(v) || v.MasterAuth == v.filePassword)
 }

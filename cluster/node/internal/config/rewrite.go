@@ -89,6 +89,9 @@ func (c *Config) rewritten(old string, all bool) string {
 	}
 	initial := usual.Now()
 	for _, d := range c.table {
+		if comesFromPasswordFile(v, d.name) {
+			continue
+		}
 		texts, force := []string{d.get(v)}, d.get(v) != d.get(initial)
 		if d.lines != nil {
 			texts, force = d.lines(v)

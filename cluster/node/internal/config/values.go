@@ -12,7 +12,8 @@ import (
 
 // Values is an immutable snapshot of the configuration, with one field per directive.
 type Values struct {
-	Explicit Explicit
+	Explicit     Explicit
+	filePassword string // the last content of requirepass-file
 
 	// Clients
 
