@@ -187,15 +187,25 @@ func (a *Advisor) remedy(scripts []script) string {
 	return strings.Join(sentences, " ")
 }
 
-// describe names the first scripts, each with a key.
+// describe names the first scripts. It omits their keys, because the HTTP port shows findings without a login.
 func describe(scripts []script) string {
+	return describeWith(scripts, func(script) string { return "" })
+}
+
+// describeWithKeys is describe for an error reply.
+func describeWithKeys(scripts []script) string {
+	return describeWith(scripts, func(s script) string {
+		if s.key == "" {
+			return " (the whole keyspace)"
+		}
+		return fmt.Sprintf(" (key %q)", s.key)
+	})
+}
+
+func describeWith(scripts []script, detail func(script) string) string {
 	var names []string
 	for _, s := range scripts[:min(len(scripts), maxNamedScripts)] {
-		key := fmt.Sprintf("key %q", s.key)
-		if s.key == "" {
-			key = "the whole keyspace"
-		}
-		names = append(names, fmt.Sprintf("script %.64s (%s)", s.name, key))
+		names = append(names, fmt.Sprintf("script %.64s%s", s.name, detail(s)))
 	}
 	if more := len(scripts) - len(names); more > 0 {
 		names = append(names, fmt.Sprintf("%d more", more))

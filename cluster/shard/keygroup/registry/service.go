@@ -202,7 +202,7 @@ func (s *Service) RefuseMove() resp.Error {
 	}
 	if scripts := s.blockingScripts(); len(scripts) > 0 {
 		s.Advisor.refused.Store(true)
-		return resp.Errorf("ERR Undeclared keys would fail with a second shard: %s. %s", describe(scripts), s.adviseSecondShard(scripts))
+		return resp.Errorf("ERR Undeclared keys would fail with a second shard: %s. %s", describeWithKeys(scripts), s.adviseSecondShard(scripts))
 	}
 	return ""
 }
