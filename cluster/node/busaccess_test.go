@@ -8,6 +8,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp/client/tlstest"
 )
 
 func TestBusAcceptsThePasswordsOfAdministrators(t *testing.T) {
@@ -34,6 +37,21 @@ func TestBusAcceptsThePasswordsOfAdministrators(t *testing.T) {
 	}
 	require.Equal(t, "OK", admin.do("ACL", "SETUSER", "default", "nopass", "-@admin"))
 	require.Contains(t, probe(""), "no password in common", "anonymous clients may not add nodes")
+}
+
+func TestBusIsClosedIfClientsNeedCertificates(t *testing.T) {
+	files := tlstest.New(t).Files(t.TempDir(), "node")
+	for directive, want := range map[[2]string]string{
+		{"tls-auth-clients", "yes"}:  "no password in common",
+		{"tls-auth-clients", "no"}:   "[ok",
+		{"cluster-bus-auth", "none"}: "[ok",
+	} {
+		port, busPort := strconv.Itoa(proc.FreePort(t)), strconv.Itoa(proc.FreePort(t))
+		serve(t, "cluster-enabled", "yes", "port", "0", "tls-port", port, "cluster-port", busPort,
+			"tls-cert-file", files.Cert, "tls-key-file", files.Key, "tls-ca-cert-file", files.CA, directive[0], directive[1])
+		c := serve(t, "cluster-enabled", "yes", directive[0], directive[1]).dial()
+		eventually(t, func() bool { return strings.Contains(c.do("CLUSTER", "PROBE", "127.0.0.1", port, busPort), want) }, "%v: %s", directive, want)
+	}
 }
 
 func TestChangingPasswordsKeepsMembersConnected(t *testing.T) {

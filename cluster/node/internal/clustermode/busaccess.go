@@ -82,7 +82,10 @@ func (g busGuard) policy() link.Policy {
 			}
 		}
 	}
-	p.Required = v.ClusterBusAuth == config.BusAuthHMAC && (v.ClusterBusSecret != "" || !def.Open() || !g.mayAddNodes(def) && len(p.Passwords) > 0)
+	needsPassword := !def.Open() || !g.mayAddNodes(def) && len(p.Passwords) > 0
+	// With tls-cluster, the bus checks the certificates itself.
+	onlyClientsNeedCertificates := v.Port == 0 && v.TLSPort != 0 && v.TLSAuthClients == config.TLSAuthYes && !v.TLSCluster
+	p.Required = v.ClusterBusAuth == config.BusAuthHMAC && (v.ClusterBusSecret != "" || needsPassword || onlyClientsNeedCertificates)
 	return p
 }
 
