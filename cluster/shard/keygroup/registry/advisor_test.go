@@ -43,7 +43,7 @@ func TestScriptWithoutProposalStaysOpenUntilAGroupHasItsKeys(t *testing.T) {
 	r.add("jobs jobs:")
 	require.Len(t, r.open(undeclared), 2)
 	r.add("own user: 7:")
-	require.Equal(t, "script scan (the whole keyspace)", describe(r.open(undeclared)))
+	require.Equal(t, "script scan (the whole keyspace)", describeWithKeys(r.open(undeclared)))
 }
 
 func TestScriptAcrossTwoGroupsStaysOpen(t *testing.T) {

@@ -20,7 +20,7 @@ func TestReportCountsUntilItExpiresOrAGroupHasItsKeys(t *testing.T) {
 	}
 	require.Equal(t, replica.remedy(replica.open(undeclared)), primary.remedy(r.appendOpen(nil, primary.current, now)))
 	primary.add("jobs jobs:")
-	require.Equal(t, "script scan (the whole keyspace)", describe(r.appendOpen(nil, primary.current, now)))
+	require.Equal(t, "script scan (the whole keyspace)", describeWithKeys(r.appendOpen(nil, primary.current, now)))
 	require.Empty(t, r.appendOpen(nil, primary.current, now.Add(reportLasts+1)))
 }
 
