@@ -13,7 +13,7 @@ import (
 
 // This file applies the decisions of liveness.Waiter about a client whose input has ended.
 
-const errDropped resp.Error = "CLUSTERDOWN The client's input ended during an outage, so its remaining requests were dropped"
+const errDropped resp.Error = "CLUSTERDOWN The client's input ended during an outage or a blocking command, so its remaining requests were dropped"
 
 const (
 	readAheadBytes = 16 << 20              // more than the default socket buffers of both ends
@@ -23,11 +23,11 @@ const (
 // inputEnded reports whether the client has closed its side. Where that decides, it also asks the kernel, because the loop may not
 // have read that far.
 func (c *conn) inputEnded() bool {
-	return c.closed || c.socket.InputEnded() || c.wait.NeedsClient(c.loop.now()) && server.PeerClosed(c.socket)
+	return c.closed || c.socket.InputEnded() || c.wait.NeedsClient() && server.PeerClosed(c.socket)
 }
 
 // abandoned drops the oldest request if it needs its client and that client has left. REQUIRES: no attempt of it can take effect.
-func (c *conn) abandoned() bool { return c.wait.Abandon(c.loop.now(), c.inputEnded()) }
+func (c *conn) abandoned() bool { return c.wait.Abandon(c.inputEnded()) }
 
 // nextAction decides about the oldest request between two attempts, and carries out liveness.ReadAhead.
 func (c *conn) nextAction() liveness.Action {

@@ -11,7 +11,6 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/dispatch"
-	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -147,10 +146,12 @@ func (c *conn) start(h Handler, u *Unit, silent, untracked bool) {
 	t := &task{cancel: cancel, client: c.client(untracked), unit: u, silent: silent, bytes: u.bytes()}
 	t.client.task, c.task = t, t
 	t.blocks = u.blocks()
-	if t.blocks {
+	switch {
+	case t.blocks && u.Commands[0].Cmd.Flags&command.Write != 0:
+		c.beginWait(liveness.Pop)
+	case t.blocks:
 		c.beginWait(liveness.Blocking)
-		c.wait.Arrived(server.InputAge(c.socket))
-	} else {
+	default:
 		c.beginWait(liveness.Handled)
 	}
 	for _, w := range u.Watches {

@@ -122,7 +122,7 @@ func (l *loop) reviewWaits() {
 		}
 		overdue = overdue || age >= liveness.DelayLimit
 		outage := c.judgeWait(nil)
-		if c.wait.Review(l.now(), outage, c.inputEnded()) {
+		if c.wait.Review(outage, c.inputEnded()) {
 			departed[c] = true
 		}
 	}

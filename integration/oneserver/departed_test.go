@@ -24,7 +24,7 @@ import (
 
 // The keys b, c and a belong to the shards of nodes 0, 1 and 2.
 
-const droppedReply = "-CLUSTERDOWN The client's input ended during an outage, so its remaining requests were dropped\r\n"
+const droppedReply = "-CLUSTERDOWN The client's input ended during an outage or a blocking command, so its remaining requests were dropped\r\n"
 
 // encode returns the requests, which are separated by semicolons.
 func encode(requests string) (raw []byte) {

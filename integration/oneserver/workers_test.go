@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/proc"
-	"github.com/sextantdb/sextant/resp/command/dist"
 )
 
 // pops are blocking commands that take a job from the key b, on one shard and across shards. push adds the job, and count replies
@@ -37,8 +36,8 @@ func sendRaw(t *testing.T, n *proc.Node, requests string) net.Conn {
 	return conn
 }
 
-// longerThanPrompt is a time after which a blocking command has not found its data at once, and the entry node has noticed that.
-const longerThanPrompt = 700 * time.Millisecond
+// noticeTime is a time after which the entry node has noticed that a client has left.
+const noticeTime = 700 * time.Millisecond
 
 func TestDepartedWorkersGetNoJob(t *testing.T) {
 	t.Parallel()
@@ -60,7 +59,7 @@ func TestDepartedWorkersGetNoJob(t *testing.T) {
 		return func() {
 			require.NoError(t, producer.Send(strings.Fields(push)...))
 			require.NoError(t, producer.Flush())
-			proc.Throughout(longerThanPrompt, func() { require.Equal(t, "PONG", entry.Do("PING")) })
+			proc.Throughout(noticeTime, func() { require.Equal(t, "PONG", entry.Do("PING")) })
 			resume()
 			_, err := producer.Receive()
 			require.NoError(t, err)
@@ -110,7 +109,7 @@ func TestDepartedWorkersGetNoJob(t *testing.T) {
 		require.NoError(t, producer.Send(strings.Fields(p.push)...))
 		require.NoError(t, producer.Flush())
 		leave(sendRaw(t, endpoint, p.pop), p.count, func() {
-			proc.Throughout(longerThanPrompt, func() { require.Equal(t, "PONG", entry.Do("PING")) })
+			proc.Throughout(noticeTime, func() { require.Equal(t, "PONG", entry.Do("PING")) })
 			owner.Signal(syscall.SIGCONT)
 			_, err := producer.Receive()
 			require.NoError(t, err)
@@ -124,7 +123,6 @@ func TestDepartedWorkersGetNoJob(t *testing.T) {
 		_, err := worker.Conn().Write(encode(p.pop))
 		require.NoError(t, err)
 		require.NoError(t, worker.Close())
-		proc.Throughout(dist.PromptLimit+50*time.Millisecond, func() { require.Equal(t, "PONG", owner.Do("PING")) })
 		require.Equal(t, "1", replyTo(owner, p.push))
 		entry.Signal(syscall.SIGCONT)
 		entry.AwaitInfo("endpoint_clients", "0")
@@ -187,7 +185,7 @@ func TestHalfClosedWorkerGetsAJobWhoseCommitIsSlow(t *testing.T) {
 	require.Equal(t, "(nil)", c.at(1).Do("BRPOP", "{b}other", 0.001)) // leaves an open link
 	replica.Freeze()
 	reply := halfClose(t, c.at(1), "BRPOP b 0")
-	proc.Throughout(longerThanPrompt, func() { require.Equal(t, "PONG", c.Nodes[1].Do("PING")) })
+	proc.Throughout(noticeTime, func() { require.Equal(t, "PONG", c.Nodes[1].Do("PING")) })
 	replica.Signal(syscall.SIGCONT)
 	got := reply()
 	require.Equal(t, got == "", c.at(1).Do("LLEN", "b") == "1", "the reply is %q", got)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
-	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/internal/calls"
 	"github.com/sextantdb/sextant/resp/server"
 	"github.com/sextantdb/sextant/resp/session"
@@ -250,12 +249,11 @@ func (h *Hook) Postponed(held bool) {
 	}
 }
 
-// ClientLeft reports whether a blocking command that removes data must not run. That is so if its client's input has ended and
-// dist.PromptLimit has passed.
+// ClientLeft reports whether a blocking command that removes data must not run. That is so if its client's input has ended.
 func (h *Hook) ClientLeft(flags command.Flags) bool {
 	const pops = command.Blocking | command.Write
 	ownsLink := h.IsLink() && h.MayWait()
-	return ownsLink && flags&pops == pops && server.PeerClosed(h.conn) && server.InputAge(h.conn) >= dist.PromptLimit
+	return ownsLink && flags&pops == pops && server.PeerClosed(h.conn)
 }
 
 // Parking subtracts the time that a retried command has already waited from its timeout.

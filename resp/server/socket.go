@@ -3,7 +3,6 @@ package server
 import (
 	"errors"
 	"net"
-	"time"
 )
 
 // errAgain is what a socket answers when nothing can be read or written now; the loop will hear when that changes.
@@ -38,10 +37,6 @@ type socket interface {
 func PeerClosed(c *Conn) bool {
 	return c.sock.peerClosed() || c.Doomed() // in this order, because Doomed is true before the descriptor can be reused
 }
-
-// InputAge returns how long ago the last input of c arrived, which the running request has therefore waited at least. It is 0 where the
-// kernel does not say. It costs a system call. On the loop.
-func InputAge(c *Conn) time.Duration { return inputAge(c.FD()) }
 
 // inward is a socket that holds bytes itself. It has the loop look at it by wakeFor.
 type inward interface {

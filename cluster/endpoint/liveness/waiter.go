@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/topology"
-	"github.com/sextantdb/sextant/resp/command/dist"
 )
 
 // This file decides whether a client's request is sent, waits or is dropped. A request is dropped only if the client's input has ended,
@@ -13,7 +12,7 @@ import (
 //
 //   - The request has waited for an outage. Its client has usually timed out and sent it again on another connection, so the
 //     abandoned attempt must not run after the failover.
-//   - It is a blocking command that has not found its data at once. It would take an element that no worker receives.
+//   - It is a blocking pop, which would take an element that no worker receives, or another command that has blocked.
 
 // After an outage, an entry node reads a throttled client's backlog to find the end of its input. A backlog arrives at the speed of the
 // network, and a live client's new requests are usually slower. Reading therefore ends when readAheadStep brings less than backlogBytes.
@@ -33,6 +32,8 @@ const (
 	Handled
 	// Blocking is Handled for a command that can block for data.
 	Blocking
+	// Pop is Blocking for a command that removes the data.
+	Pop
 )
 
 // Action is what an entry node does with a request between two attempts.
@@ -71,8 +72,6 @@ type Input struct {
 type Waiter struct {
 	kind  Kind
 	since time.Duration
-	// unread is how long the request had waited on the connection before since.
-	unread time.Duration
 
 	obstacle                  Obstacle
 	firstFailure, lastFailure time.Duration // of the consecutive attempts that met obstacle
@@ -86,21 +85,15 @@ type Waiter struct {
 		began, grewAt time.Duration // began is 0 before the start
 		buffered      int64         // at grewAt
 	}
-
-	// stale outlasts the request. The input ended while an earlier request was delayed, so no later one finds its data at once.
-	stale bool
 }
 
 // Begin starts the wait for the client's next request.
 func (w *Waiter) Begin(now time.Duration, kind Kind) {
-	*w = Waiter{kind: kind, since: now, stale: w.stale}
+	*w = Waiter{kind: kind, since: now}
 	if kind != Pipelined {
 		w.obstacle = Delayed
 	}
 }
-
-// Arrived records that the request had reached the entry node at least that long before Begin.
-func (w *Waiter) Arrived(ago time.Duration) { w.unread = ago }
 
 // Answered records the reply to the oldest request. During an outage, the requests that are still in flight continue its wait,
 // because a deposed owner may answer one request and decline the next.
@@ -152,33 +145,26 @@ func (w *Waiter) Dropped() bool { return w.dropped }
 
 // Watchful reports whether the end of the input may come to count without a further event. Otherwise Next returns Send, and the
 // caller need not ask.
-func (w *Waiter) Watchful() bool { return !w.committed && (w.outage || w.kind == Blocking) }
+func (w *Waiter) Watchful() bool {
+	return !w.committed && (w.outage || w.kind == Blocking || w.kind == Pop)
+}
 
 // NeedsClient reports whether the request is dropped if the client's input has ended.
-func (w *Waiter) NeedsClient(now time.Duration) bool {
-	return w.Watchful() && (w.outage || w.late(now))
-}
+func (w *Waiter) NeedsClient() bool { return w.Watchful() && (w.outage || w.takesOrAwaitsData()) }
 
-// late reports whether the request is a blocking command that has not found its data at once.
-func (w *Waiter) late(now time.Duration) bool {
-	return w.kind == Blocking && (w.blocked || w.stale || w.unread+w.Age(now) >= dist.PromptLimit)
-}
+func (w *Waiter) takesOrAwaitsData() bool { return w.kind == Pop || w.kind == Blocking && w.blocked }
 
 // Abandon drops the request if it needs its client and the input has ended, and reports whether it did.
-func (w *Waiter) Abandon(now time.Duration, ended bool) bool {
-	abandoned := ended && w.NeedsClient(now)
+func (w *Waiter) Abandon(ended bool) bool {
+	abandoned := ended && w.NeedsClient()
 	w.dropped = w.dropped || abandoned
 	return abandoned
 }
 
 // Review is called regularly while an attempt is unanswered. It reports whether to take the attempt back from its owner, so that Next
 // can drop the request. outage is the current result of Judge.
-func (w *Waiter) Review(now time.Duration, outage Outage, ended bool) (recall bool) {
-	if !ended {
-		return false
-	}
-	w.stale = w.stale || w.Age(now) >= dist.PromptLimit
-	return w.Watchful() && (outage != NoOutage || w.late(now))
+func (w *Waiter) Review(outage Outage, ended bool) (recall bool) {
+	return ended && w.Watchful() && (outage != NoOutage || w.takesOrAwaitsData())
 }
 
 // Next decides about the request between two attempts.
@@ -192,7 +178,7 @@ func (w *Waiter) Next(in Input) Action {
 	if w.obstacle == NoObstacle { // no attempt has failed, so the owner was only frozen and has resumed
 		return Send
 	}
-	if w.Abandon(in.Now, in.Ended) {
+	if w.Abandon(in.Ended) {
 		return Drop
 	}
 	if !w.outage || in.Last {

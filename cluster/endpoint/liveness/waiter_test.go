@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/cluster/topology"
-	"github.com/sextantdb/sextant/resp/command/dist"
 )
 
 // start is when the waits of these tests begin.
@@ -38,18 +37,7 @@ func stalled(recovering bool) event {
 	return func(w *Waiter) { w.Stalled(&Survey{recovering: recovering}) }
 }
 
-func unreadFor(d time.Duration) event { return func(w *Waiter) { w.Arrived(d) } }
-
 func answered(inFlight bool) event { return func(w *Waiter) { w.Answered(start, inFlight) } }
-
-// thenBlocking ends the input of a request of that age, and starts a blocking command behind it.
-func thenBlocking(age time.Duration) event {
-	return func(w *Waiter) {
-		w.Review(start+age, NoOutage, true)
-		w.Answered(start+age, false)
-		w.Begin(start+age, Blocking)
-	}
-}
 
 func waiterAfter(kind Kind, events ...event) *Waiter {
 	w := new(Waiter)
@@ -83,18 +71,14 @@ func TestTheEndOfTheInputDropsOnlyRequestsThatNeedTheirClient(t *testing.T) {
 		"a transaction that has run":  {Handled, []event{ownerLost, (*Waiter).Committed}, 0, Send},
 		"a handler that shows a wait": {Handled, []event{(*Waiter).Blocked}, time.Minute, Send},
 
-		"a prompt pop":                   {Blocking, nil, dist.PromptLimit - 1, Send},
-		"a delayed pop":                  {Blocking, nil, dist.PromptLimit, Drop},
-		"a pop that was read promptly":   {Blocking, []event{unreadFor(dist.PromptLimit - 2)}, 1, Send},
-		"a pop that was read late":       {Blocking, []event{unreadFor(dist.PromptLimit - 1)}, 1, Drop},
-		"a pop that has blocked":         {Blocking, []event{(*Waiter).Blocked}, 0, Drop},
-		"a prompt pop in a crash":        {Blocking, []event{ownerLost}, 0, Drop},
-		"a pop behind a prompt request":  {Pipelined, []event{thenBlocking(dist.PromptLimit - 1)}, dist.PromptLimit, Send},
-		"a pop behind a delayed request": {Pipelined, []event{thenBlocking(dist.PromptLimit)}, dist.PromptLimit, Drop},
+		"a pop":                      {Pop, nil, 0, Drop},
+		"a read that finds its data": {Blocking, nil, time.Minute, Send},
+		"a read that has blocked":    {Blocking, []event{(*Waiter).Blocked}, 0, Drop},
+		"a blocking read in a crash": {Blocking, []event{ownerLost}, 0, Drop},
 	} {
 		w := waiterAfter(c.kind, c.events...)
 		require.Equal(t, Send, w.Next(Input{Now: start + c.age}), "%s: the client is present", name)
-		require.False(t, w.Abandon(start+c.age, false), name)
+		require.False(t, w.Abandon(false), name)
 		require.Equal(t, c.want, w.Next(Input{Now: start + c.age, Ended: true}), name)
 		require.Equal(t, c.want == Drop, w.Dropped(), name)
 	}
@@ -128,26 +112,25 @@ func TestReadingAheadAfterAnOutage(t *testing.T) {
 			require.Equal(t, s.want, w.Next(s.Input), "%s, step %d", name, i)
 		}
 	}
-	healthy := waiterAfter(Blocking, redirected)
+	healthy := waiterAfter(Pop, redirected)
 	require.Equal(t, Send, healthy.Next(Input{Now: start, Throttled: true}), "without an outage")
 }
 
 func TestRecall(t *testing.T) {
 	for name, c := range map[string]struct {
 		w      *Waiter
-		age    time.Duration
 		outage Outage
 		want   bool
 	}{
-		"a pause":                    {waiterAfter(Pipelined), time.Minute, NoOutage, false},
-		"an outage":                  {waiterAfter(Pipelined, ownerLost), 0, Down, true},
-		"an outage that has ended":   {waiterAfter(Pipelined, ownerLost), 0, NoOutage, false},
-		"a transaction that has run": {waiterAfter(Handled, ownerLost, (*Waiter).Committed), 0, Down, false},
-		"a prompt pop":               {waiterAfter(Blocking), dist.PromptLimit - 1, NoOutage, false},
-		"a delayed pop":              {waiterAfter(Blocking), dist.PromptLimit, NoOutage, true},
+		"a pause":                     {waiterAfter(Pipelined), NoOutage, false},
+		"an outage":                   {waiterAfter(Pipelined, ownerLost), Down, true},
+		"an outage that has ended":    {waiterAfter(Pipelined, ownerLost), NoOutage, false},
+		"a transaction that has run":  {waiterAfter(Handled, ownerLost, (*Waiter).Committed), Down, false},
+		"a pop":                       {waiterAfter(Pop), NoOutage, true},
+		"a read that has not blocked": {waiterAfter(Blocking), NoOutage, false},
 	} {
-		require.False(t, c.w.Review(start+c.age, c.outage, false), "%s: the client is present", name)
-		require.Equal(t, c.want, c.w.Review(start+c.age, c.outage, true), name)
+		require.False(t, c.w.Review(c.outage, false), "%s: the client is present", name)
+		require.Equal(t, c.want, c.w.Review(c.outage, true), name)
 		require.False(t, c.w.Dropped(), "%s: the owner may still answer", name)
 	}
 }

@@ -3,13 +3,6 @@
 // depends on no other of ours and implements none of the strategies that it names.
 package dist
 
-import "time"
-
-// PromptLimit is the time from its arrival in which a blocking command counts as finding its data at once. After that it takes nothing
-// for a client whose input has ended, because the data may have been pushed after the client left. The entry node and the owner each
-// apply the limit to their own connection.
-const PromptLimit = 200 * time.Millisecond
-
 // Spec describes one command. The zero value suits a command with exactly one key.
 type Spec struct {
 	Place  Place // required for a command without keys
