@@ -21,6 +21,8 @@ import (
 // durable makes every acknowledged write survive a crash.
 var durable = []string{"--appendonly", "yes", "--appendfsync", "always"}
 
+var durableAsync = proc.Words(durable, "--cluster-consistency", "async")
+
 // serve waits until a node accepts a command, and returns that node and its reply.
 func (c *cluster) serve(argv ...string) (server *proc.Node, reply resp.Value) {
 	c.T.Helper()

@@ -33,9 +33,10 @@ func TestPrimaryWithATornAOFLosesToItsReplica(t *testing.T) {
 	}
 }
 
+// In strict mode, the shard waits for the successor.
 func TestFormerPrimaryServesWhenItsIdleSuccessorStaysDown(t *testing.T) {
 	t.Parallel()
-	c, primaries, replicas := sixNodes(t, shortTimeout, durable...)
+	c, primaries, replicas := sixNodes(t, shortTimeout, durableAsync...)
 	c.Stop(primaries[0])
 	c.Stop(replicas[0])
 	c.Start(primaries[0])

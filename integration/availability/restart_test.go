@@ -70,7 +70,7 @@ func TestReplicaTakesOverWhileItsRestartedPrimaryLoads(t *testing.T) {
 // In async mode a restart costs no more time than staying dead, and the writes that the replica lacks remain on the primary's disk.
 func TestInSyncReplicaReplacesALoadingPrimaryThatIsAhead(t *testing.T) {
 	t.Parallel()
-	c, primaries, replicas := sixNodes(t, shortTimeout, durable...)
+	c, primaries, replicas := sixNodes(t, shortTimeout, durableAsync...)
 	primary, replica := primaries[0], replicas[0]
 	c.breakReplication(replica)
 	c.fillShard(c.tags[0])
