@@ -49,7 +49,7 @@ func (s *split) heal() { s.network.Heal() }
 // afterwards is not, and nothing is accepted twice over.
 func TestMinorityStopsServing(t *testing.T) {
 	t.Parallel()
-	s := newSplit(t, 6, "--cluster-node-timeout", "2000")
+	s := newSplit(t, 6, "--cluster-node-timeout", "2000", "--cluster-consistency", "async")
 	old, heir := s.Nodes[0], s.Nodes[3]
 	key := ownedKey(t, old)
 	require.Equal(t, "OK", old.Do("SET", key, "before"))
