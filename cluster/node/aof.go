@@ -100,7 +100,7 @@ func (n *node) loadAOF(ctx context.Context) (persist.AOFLoadResult, error) {
 	applier := n.disp.NewApplier(session.InReplay)
 	got, err := n.aof.Load(ctx, n.loader, persist.AOFLoad{
 		Apply: applier.Apply, Ahead: applier.Ahead, Reset: applier.Reset,
-		Known:            func(name []byte) bool { cmd, _ := n.table.Find([][]byte{name}); return cmd != nil },
+		Known:            func(name []byte) bool { cmd, _ := n.table.FindJournaled([][]byte{name}); return cmd != nil },
 		ClusterDatabases: clusterDatabases(v),
 		Loaded:           func() error { return n.libraries.replace(libs.code) },
 		Base: persist.LoadOptions{

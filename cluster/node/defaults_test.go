@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -61,6 +62,27 @@ func TestDefaultAOFEndsOnlyWithAppendonlyNo(t *testing.T) {
 		turnOff(dir)
 		require.Equal(t, "0", launch(t, dir, noSavePoints...).Info("aof_enabled"), name)
 	}
+}
+
+// The server logs DEL and SREM for an expiry and an SPOP, whatever its clients must call them.
+func TestRenamedCommandsReplay(t *testing.T) {
+	t.Parallel()
+	dir, renames := t.TempDir(), []string{"--rename-command", "DEL", "", "--rename-command", "SREM", "REMOVE", "--repl-diskless-sync-delay", "0"}
+	p := launch(t, dir, renames...)
+	replica := launch(t, t.TempDir(), append(renames, "--replicaof", "127.0.0.1", strconv.Itoa(p.Port))...)
+	replica.AwaitInfo("master_link_status", "up")
+	p.Must("MSET", "kept", "1", "expired", "1")
+	p.Must("PEXPIRE", "expired", "0")
+	p.Must("SADD", "set", "a", "b")
+	p.Must("REMOVE", "set", "a")
+	p.Must("SPOP", "set")
+	require.Equal(t, "1", proc.Text(p.Send([]string{"SET", "kept", "2"}, []string{"WAIT", "1", "30000"})[1]))
+	requireKeys(t, replica, "kept")
+	require.Equal(t, "1", p.Info("sync_full"))
+	p.Kill()
+	p = launch(t, dir, renames...)
+	requireKeys(t, p, "kept")
+	require.Contains(t, p.Do("DEL", "kept"), "unknown command")
 }
 
 func TestDefaultAOFFollowsItsServer(t *testing.T) {

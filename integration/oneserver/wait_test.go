@@ -24,7 +24,7 @@ func ask(t *testing.T, conn *client.Client, args ...any) string {
 
 func TestWaitDoesNotConfirmWritesThatAFailoverLost(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 1, "--cluster-node-timeout", "2000", "--appendonly", "yes")
+	c := startCluster(t, 1, "--cluster-node-timeout", "2000", "--appendonly", "yes", "--cluster-consistency", "async")
 	primary, entry := c.Nodes[0], c.at(1)
 	replica := c.ReplicaOf(primary)
 	confirmed, unwaited, timedOut := entry.Dial(), entry.Dial(), entry.Dial()

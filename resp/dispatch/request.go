@@ -167,6 +167,9 @@ func (w *worker) parse(c *client, argv [][]byte) (*command.Command, command.Flag
 		s.Clear(session.AskingOnce)
 	}
 	cmd, refusal := w.finder.Find(argv)
+	if cmd == nil && c.policy.replays {
+		cmd, refusal = w.d.table.FindJournaled(argv)
+	}
 	w.found = cmd
 	if refusal != "" {
 		if cmd == nil && crossProtocol(argv[0]) && c.conn != nil {
