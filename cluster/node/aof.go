@@ -130,7 +130,7 @@ func (n *node) startAOF(v *config.Values) error {
 }
 
 func lockAOF(lock *aof.Lock, v *config.Values, log *logging.Log) error {
-	defer lock.Sign(listenAddresses(v))
+	defer lock.Sign(holderOf(v).String())
 	return lock.AcquireOrWarn(v.Dir, v.AppendDirname, v.AppendFilename, func(why error) {
 		advice := cmp.Or(remedy.Unwritable(v.Dir), "If another user owns the lock file, delete it and restart")
 		log.Warning("The append only file is not locked against a second server: %v. %s", why, advice)

@@ -3,7 +3,6 @@ package node
 import (
 	"errors"
 	"fmt"
-	"time"
 
 	"go.uber.org/zap"
 
@@ -11,7 +10,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/datadir"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
-	"github.com/sextantdb/sextant/store/aof"
 )
 
 // This file applies the defaults of appendonly and cluster-consistency at a start.
@@ -22,6 +20,11 @@ func deriveDefaults(cfg *config.Config, log *logging.Log) error {
 		return err
 	}
 	wroteAOF := datadir.WroteAOF(cfg.Disk, fileSettings(cfg.Now()))
+	if last := lastHolder(cfg.Now()); wroteAOF && !cfg.Embedded && last.isNeighborOf(cfg.Now()) {
+		wroteAOF = false
+		log.Warn("The AOF in this directory belongs to a server with other ports ({ports}), so this server neither loads nor writes it. "+
+			"If it is this server's, set appendonly yes.", zap.String("ports", last.Ports))
+	}
 	cfg.Change(func(v *config.Values) { config.DeriveDefaults(v, wroteAOF) })
 	v := cfg.Now()
 	choice := func(name, reason string) {
@@ -35,27 +38,7 @@ func deriveDefaults(cfg *config.Config, log *logging.Log) error {
 	return nil
 }
 
-// predecessorPatience is how long a start waits for the previous process to release the AOF, which it does after it has closed its ports.
-const predecessorPatience = 2 * time.Second
-
-// listenAddresses tells the servers apart that share a directory.
-func listenAddresses(v *config.Values) string {
-	return fmt.Sprintln(v.Bind, v.Port, v.TLSPort, v.UnixSocket)
-}
-
-// awaitPredecessor keeps a start from taking its own previous process for a second server, and from ignoring the data in the AOF.
-func awaitPredecessor(v *config.Values) error {
-	deadline := time.Now().Add(predecessorPatience)
-	for !v.Explicit.AppendOnly && aof.LockedBy(v.Dir, v.AppendDirname, v.AppendFilename, listenAddresses(v)) {
-		if time.Now().After(deadline) {
-			return fmt.Errorf("Address already in use: a server on %s is still running in %s", clientAddr(v), v.Dir)
-		}
-		time.Sleep(10 * time.Millisecond) // flock has no timeout
-	}
-	return nil
-}
-
-// chooseFiles locks the AOF, and decides whether the start loads it.
+// chooseFiles decides whether the start loads the AOF.
 func (n *node) chooseFiles() error {
 	err := n.files.ChooseFiles()
 	if errors.Is(err, datadir.ErrNoDefaultAOF) {
@@ -69,6 +52,10 @@ func (n *node) chooseFiles() error {
 func (n *node) lockAOFAtStart() error {
 	v := n.cfg.Now()
 	if !v.AppendOnly {
+		return nil
+	}
+	if err := datadir.CheckOwner(n.cfg.Disk, fileSettings(v)); err != nil { // its owner may be starting too, and must get the lock
+		n.giveUpAOF(err)
 		return nil
 	}
 	err := lockAOF(&n.aofLock, v, n.log)

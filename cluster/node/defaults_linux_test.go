@@ -27,6 +27,7 @@ func TestDefaultAOFInAReadOnlyDirectory(t *testing.T) {
 			for _, path := range logs {
 				restrict(t, path, 0o400)
 			}
+			require.NoError(t, os.RemoveAll(filepath.Join(dir, ".appendonlydir.appendonly.aof.lock"))) // it names another port
 			restrict(t, dir, 0o500)
 			p := spawnUnprivileged(t, "--dir", dir)
 			p.AwaitReply("1", "GET", "k")

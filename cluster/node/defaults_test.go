@@ -53,9 +53,13 @@ func TestDefaultAOFEndsOnlyWithAppendonlyNo(t *testing.T) {
 		},
 	} {
 		dir := t.TempDir()
-		crashAfter(t, dir, "first")
-		crashAfter(t, dir, "second", noSavePoints...)
-		p := launch(t, dir, noSavePoints...)
+		p := launch(t, dir)
+		p.Must("SET", "first", "1")
+		p.Kill()
+		p.Directives = noSavePoints
+		p.Start().Must("SET", "second", "1")
+		p.Kill()
+		p = launch(t, dir, noSavePoints...) // on another port
 		requireKeys(t, p, "first", "second")
 		require.Contains(t, p.Out.String(), "Using appendonly yes, because the last run wrote an AOF")
 		p.Kill()
@@ -147,7 +151,7 @@ func TestServersShareADirectory(t *testing.T) {
 	first.Must("SET", "first", "1")
 	for _, args := range [][]string{other, nil} {
 		second := launch(t, dir, args...)
-		requireNoAOF(t, second, "another server uses the append only file")
+		requireNoAOF(t, second, "give each server its own dir")
 		second.Must("CONFIG", "SET", "appendonly", "no")
 		require.NotContains(t, second.Do("INFO", "health"), "no-aof")
 		second.Kill()
@@ -159,6 +163,48 @@ func TestServersShareADirectory(t *testing.T) {
 	second := launch(t, dir, other...)
 	requireKeys(t, second, "second")
 	requireKeys(t, launch(t, dir), "first")
+}
+
+func TestCacheBesideAStoppedServerLeavesItsAOFAlone(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	p := launch(t, dir)
+	p.Must("SET", "k", "1")
+	p.Kill()
+	cache := launch(t, dir, noSavePoints...)
+	cache.Must("FLUSHALL")
+	require.Contains(t, cache.Out.String(), "belongs to a server with other ports")
+	cache.Stop()
+	p.Directives = noSavePoints
+	p.Start()
+	requireKeys(t, p, "k")
+}
+
+func TestNeighborDoesNotLockTheAOFOfItsOwner(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	p := launch(t, dir)
+	p.Kill()
+	const lockFile = ".appendonlydir.appendonly.aof.lock"
+	signature := p.ReadFile(lockFile)
+	launch(t, dir, "--dbfilename", "other.rdb")
+	require.Equal(t, signature, p.ReadFile(lockFile))
+}
+
+// Release 0.11.0 deletes the record when it loads the AOF, but leaves the owner file.
+func TestOwnedAOFAfterARollback(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	runOnce(t, dir, "early")
+	rollBack := func(name string) { require.NoError(t, os.Remove(filepath.Join(dir, name))) }
+	rollBack("appendonly.aof.resume")
+	runOnce(t, dir, "") // that release has stopped cleanly with the AOF
+
+	rollBack("appendonly.aof.resume")
+	rollBack("dump.rdb.complete") // it has saved later, and crashed
+	refused := spawn(t, nil, "--dir", dir, "--port", "0", "--unixsocket", "socket")
+	require.Equal(t, 1, refused.ExitCode())
+	require.Contains(t, refused.Err.String(), "either of them may have the newer data")
 }
 
 func TestStartWaitsForTheAOFOfItsPreviousProcess(t *testing.T) {

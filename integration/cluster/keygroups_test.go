@@ -88,7 +88,8 @@ func TestKeyGroupsBeforeSecondShard(t *testing.T) {
 	require.NotContains(t, primary.Do("INFO", "health"), "KEYGROUP")
 	const refusal = `script [0-9a-f]{40} \(key .?"jobs:1.*KEYGROUP DISMISS.*KEYGROUP ADD jobs jobs:`
 	require.Regexp(t, refusal, primary.Do(move...))
-	require.Regexp(t, "(?s)"+refusal, f.Tool("status", primary.Addr()))
+	require.Regexp(t, `(?s)script [0-9a-f]{40}.*KEYGROUP DISMISS.*KEYGROUP ADD jobs jobs:`, f.Tool("status", primary.Addr()))
+	require.NotContains(t, primary.Do("INFO", "health"), "jobs:1", "the HTTP port shows findings without a login")
 
 	f.Stop(away)
 	var stop atomic.Bool

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"sync"
 	"syscall"
+	"time"
 )
 
 // Lock keeps a second process from loading, truncating or appending to an AOF. The zero value holds nothing.
@@ -25,7 +26,7 @@ func (l *Lock) AcquireOrWarn(dir, dirName, fileName string, warn func(error)) er
 	}
 	f, err := openLockFile(lockPath(dir, dirName, fileName), filepath.Join(dir, dirName))
 	if err == nil {
-		if err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err == nil {
+		if err = lockExclusively(f); err == nil {
 			l.file = f
 			return nil
 		}
@@ -51,10 +52,22 @@ func (l *Lock) Sign(holder string) {
 	}
 }
 
-// LockedBy reports whether a server that has signed with holder holds the lock.
-func LockedBy(dir, dirName, fileName, holder string) bool {
-	text, err := os.ReadFile(lockPath(dir, dirName, fileName))
-	return err == nil && string(text) == holder && Locked(dir, dirName, fileName)
+// Signature returns what the last holder of the lock has signed, or "".
+func Signature(dir, dirName, fileName string) string {
+	text, _ := os.ReadFile(lockPath(dir, dirName, fileName)) // there may be no file
+	return string(text)
+}
+
+// lockExclusively outlasts a call of Locked by another process, which holds the lock for a moment.
+func lockExclusively(f *os.File) (err error) {
+	const attempts, pause = 10, 5 * time.Millisecond
+	for range attempts {
+		if err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); !errors.Is(err, syscall.EWOULDBLOCK) {
+			break
+		}
+		time.Sleep(pause) // flock has no timeout
+	}
+	return err
 }
 
 func lockPath(dir, dirName, fileName string) string {

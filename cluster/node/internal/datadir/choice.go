@@ -52,24 +52,26 @@ type bothFiles struct {
 	shared bool
 }
 
-// unownedAOF is what a start knows about an AOF that lacks this server's owner file.
-type unownedAOF struct {
+// defaultAOF is what a start knows if appendonly is only a default. Earlier releases then ignored the AOF, so the start needs evidence
+// to load it.
+type defaultAOF struct {
 	bothFiles
-	// neighbors means that another server seems to use the directory, so the AOF may be that server's.
-	neighbors bool
+	owned       bool // the AOF has this server's owner file, which outlasts a rollback
+	neighbors   bool // another server seems to use the directory
+	aofIsProven bool // the last run has left its proof of a clean shutdown for this AOF
 }
 
-// choose is for a server whose AOF is only a default. Such a server has ignored that AOF so far, so it needs evidence to use it.
-func (f unownedAOF) choose() choice {
+func (f defaultAOF) choose() choice {
+	recorded, explicit := len(f.record.Snapshots) > 0, f.bothFiles.choose()
 	switch {
-	case f.neighbors:
+	case !f.owned && (f.neighbors || !recorded && !f.rdbIsLater):
 		return chooseNoAOF
-	case len(f.record.Snapshots) > 0:
-		return f.bothFiles.choose()
-	case f.rdbIsLater:
+	case !f.owned && !recorded:
 		return chooseRDB
+	case !recorded && f.rdbIsLater && !f.aofIsProven && explicit == chooseAOF: // an earlier release has run, perhaps without the AOF
+		return chooseNeither
 	}
-	return chooseNoAOF
+	return explicit
 }
 
 func (f bothFiles) choose() choice {

@@ -38,6 +38,19 @@ func WroteAOF(base disk.FS, v Settings) bool {
 	return slices.Contains(newFileSystem(base).owners(v), v.DBFilename) && !aof.Locked(v.Dir, v.AppendDirname, v.AppendFilename)
 }
 
+// CheckOwner returns ErrNoDefaultAOF if the AOF is only a default, and a server with another dbfilename owns it.
+func CheckOwner(base disk.FS, v Settings) error {
+	if owners := newFileSystem(base).owners(v); v.DefaultAOF && len(owners) > 0 && !slices.Contains(owners, v.DBFilename) {
+		return foreignAOF(v.path(v.AppendDirname))
+	}
+	return nil
+}
+
+func foreignAOF(path string) error {
+	return noDefaultAOF(fmt.Errorf("%s holds the AOF of another server or an earlier run. If it has this server's data, start once with "+
+		"appendonly yes. Otherwise move it away, or give each server its own dir", path))
+}
+
 // OwnAOF records that this server writes the AOF.
 func (d *Dir) OwnAOF() {
 	v := d.settings()

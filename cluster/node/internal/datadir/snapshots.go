@@ -38,8 +38,8 @@ func (d *Dir) ChooseFiles() error {
 		return nil
 	}
 	aofDir, chosen := v.path(v.AppendDirname), files.choose()
-	if v.DefaultAOF && d.aof.Present() && !slices.Contains(d.fs.owners(v), v.DBFilename) {
-		chosen = unownedAOF{files, d.hasNeighbors(v)}.choose()
+	if v.DefaultAOF && d.aof.Present() {
+		chosen = defaultAOF{files, slices.Contains(d.fs.owners(v), v.DBFilename), d.hasNeighbors(v), d.lastRun.read(v).Proof == files.stamp}.choose()
 	}
 	if v.MayForgoAOF() && (chosen == chooseRDB || !d.aof.Present()) {
 		if err := d.checkRoomForAOF(v); err != nil {
@@ -54,8 +54,7 @@ func (d *Dir) ChooseFiles() error {
 		if len(d.aof.Paths()) == 0 {
 			aofDir = v.path(v.AppendFilename)
 		}
-		return noDefaultAOF(fmt.Errorf("%s holds the AOF of another server or an earlier run. If it has this server's data, start once with "+
-			"appendonly yes. Otherwise move it away, or give each server its own dir", aofDir))
+		return foreignAOF(aofDir)
 	case chooseRDB:
 		if err := d.setAOFAside(v, files); err != nil && v.MayForgoAOF() {
 			return noDefaultAOF(fmt.Errorf("the old one in %s cannot be set aside: %w", aofDir, err))
@@ -72,7 +71,7 @@ func (d *Dir) ChooseFiles() error {
 // hasNeighbors reports whether the directory has files of a server with another dbfilename.
 func (d *Dir) hasNeighbors(v Settings) bool {
 	entries, _ := d.fs.ReadDir(v.path(".")) // the load reports an unusable directory
-	return len(d.fs.owners(v)) > 0 || slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
 		name := strings.TrimSuffix(e.Name(), proofSuffix)
 		return filepath.Ext(name) == ".rdb" && name != v.DBFilename && !strings.HasPrefix(name, "temp-")
 	})
@@ -100,7 +99,9 @@ func (d *Dir) foundIdleAOF(v Settings, files bothFiles) {
 	if files.choose() == chooseRDB {
 		d.recordSnapshots(v, knownSnapshot{files.fingerprint, files.stamp})
 	}
-	d.DisownAOF()
+	if !v.DefaultAOF { // otherwise the AOF may be that of a neighbor with the same dbfilename
+		d.DisownAOF()
+	}
 }
 
 // setAOFAside leaves the files in place until the next base replaces them, so that a start after a crash makes the same choice.
