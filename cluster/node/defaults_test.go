@@ -200,11 +200,18 @@ func TestOwnedAOFAfterARollback(t *testing.T) {
 	rollBack("appendonly.aof.resume")
 	runOnce(t, dir, "") // that release has stopped cleanly with the AOF
 
+	refuses := func() {
+		refused := spawn(t, nil, "--dir", dir, "--port", "0", "--unixsocket", "socket")
+		require.Equal(t, 1, refused.ExitCode())
+		require.Contains(t, refused.Err.String(), "either of them may have the newer data")
+	}
 	rollBack("appendonly.aof.resume")
 	rollBack("dump.rdb.complete") // it has saved later, and crashed
-	refused := spawn(t, nil, "--dir", dir, "--port", "0", "--unixsocket", "socket")
-	require.Equal(t, 1, refused.ExitCode())
-	require.Contains(t, refused.Err.String(), "either of them may have the newer data")
+	refuses()
+
+	write(t, dir, "dump.rdb.complete", "100 1\n") // it has stopped without the AOF, and a copy has changed the times
+	require.NoError(t, os.Chtimes(filepath.Join(dir, "dump.rdb"), time.Time{}, time.Now().Add(-time.Hour)))
+	refuses()
 }
 
 func TestStartWaitsForTheAOFOfItsPreviousProcess(t *testing.T) {

@@ -1,6 +1,10 @@
 package datadir
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/sextantdb/sextant/cluster/shard"
+)
 
 // A directory can hold both an AOF and an RDB file. This file decides which of them has the newer data. snapshots.go collects the facts.
 
@@ -56,9 +60,9 @@ type bothFiles struct {
 // to load it.
 type defaultAOF struct {
 	bothFiles
-	owned       bool // the AOF has this server's owner file, which outlasts a rollback
-	neighbors   bool // another server seems to use the directory
-	aofIsProven bool // the last run has left its proof of a clean shutdown for this AOF
+	owned     bool   // the AOF has this server's owner file, which outlasts a rollback
+	neighbors bool   // another server seems to use the directory
+	proof     string // shard.Record.Proof of the last run
 }
 
 func (f defaultAOF) choose() choice {
@@ -68,10 +72,17 @@ func (f defaultAOF) choose() choice {
 		return chooseNoAOF
 	case !f.owned && !recorded:
 		return chooseRDB
-	case !recorded && f.rdbIsLater && !f.aofIsProven && explicit == chooseAOF: // an earlier release has run, perhaps without the AOF
+	case !recorded && explicit == chooseAOF && f.mayHaveRunWithoutAOF(): // an earlier release has deleted the record
 		return chooseNeither
 	}
 	return explicit
+}
+
+func (f defaultAOF) mayHaveRunWithoutAOF() bool {
+	if f.proof == "" { // it has crashed
+		return f.rdbIsLater
+	}
+	return f.fingerprint != "" && f.proof != f.stamp && f.proof != shard.ProofAlways
 }
 
 func (f bothFiles) choose() choice {

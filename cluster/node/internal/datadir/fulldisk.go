@@ -50,13 +50,14 @@ func (d *Dir) probeSpace(v Settings) error {
 func (d *Dir) OpenAOF(ctx context.Context) error {
 	v, loadedAOF := d.settings(), d.aof.Present()
 	if d.aofOnDisk(v) == nil && d.fs.Mkdir(v.path(v.AppendDirname)) == nil {
-		d.OwnAOF() // a crash must not leave a first base without an owner
+		d.aofIsCurrent() // a crash must not leave a first base without an owner and a record
 	}
 	err := d.aof.Open(ctx)
 	switch {
 	case err != nil && ctx.Err() == nil && v.MayForgoAOF() && (!loadedAOF || isReadOnly(err)):
 		if !loadedAOF {
 			d.DisownAOF()
+			_ = d.fs.removeDurably(resumePath(v)) // there is no AOF for it to describe
 		}
 		return noDefaultAOF(err)
 	case IsFull(err):

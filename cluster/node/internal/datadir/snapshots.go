@@ -39,7 +39,7 @@ func (d *Dir) ChooseFiles() error {
 	}
 	aofDir, chosen := v.path(v.AppendDirname), files.choose()
 	if v.DefaultAOF && d.aof.Present() {
-		chosen = defaultAOF{files, slices.Contains(d.fs.owners(v), v.DBFilename), d.hasNeighbors(v), d.lastRun.read(v).Proof == files.stamp}.choose()
+		chosen = defaultAOF{files, slices.Contains(d.fs.owners(v), v.DBFilename), d.hasNeighbors(v), d.lastRun.read(v).Proof}.choose()
 	}
 	if v.MayForgoAOF() && (chosen == chooseRDB || !d.aof.Present()) {
 		if err := d.checkRoomForAOF(v); err != nil {
