@@ -53,7 +53,7 @@ func (w *world) readBackup(b *takenBackup) keySet {
 			require.NoError(w.t, err)
 		}
 		require.NoError(w.t, os.WriteFile(filepath.Join(b.dir, "decoded.rdb"), data, 0o600))
-		maps.Copy(saved, w.readFiles(b.dir, "--dbfilename", "decoded.rdb"))
+		maps.Copy(saved, w.readFiles(b.dir, "--dbfilename", "decoded.rdb", "--appendonly", "no"))
 	}
 	return saved
 }
