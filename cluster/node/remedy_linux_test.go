@@ -58,7 +58,7 @@ func TestAFailedStartNamesTheFileAndTheRemedy(t *testing.T) {
 		"AOF manifest":      {"appendonlydir/appendonly.aof.manifest", 0, aof},
 		"AOF base":          {"appendonlydir/appendonly.aof.1.base.rdb", 0, aof},
 		"AOF increment":     {"appendonlydir/appendonly.aof.1.incr.aof", 0o400, aof},
-		"RDB":               {"dump.rdb", 0, nil},
+		"RDB":               {"dump.rdb", 0, withoutAOF},
 		"new nodes.conf":    {".", 0o500, []string{"--cluster-enabled", "yes"}},
 		"nodes.conf":        {"nodes.conf", 0o400, []string{"--cluster-enabled", "yes"}},
 		"new log file":      {".", 0o500, []string{"--logfile", "new.log"}},
