@@ -90,10 +90,13 @@ func TestColdUpgradeServesWithoutOneNode(t *testing.T) {
 	for name, missing := range map[string]int{"primary": 0, "replica": 3} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c, _, _ := releaseCluster(t, savePoints...)
+			c, primaries, replicas := releaseCluster(t, savePoints...)
 			c.awaitSettled()
 			c.awaitInSync()
-			c.Stop(c.Nodes...)
+			c.Stop(primaries[1], primaries[2], replicas[1], replicas[2])
+			// The replica must hear the final position of its async primary, or it could not tell that it has every write.
+			primaries[0].Shutdown("NOW")
+			c.Stop(replicas[0])
 			for i, n := range c.Nodes {
 				if i != missing {
 					n.Program = proc.Binary()
