@@ -47,12 +47,7 @@ func (pl *voterPlanner) votingShards() (shards []votingShard, witnesses []nomine
 	}
 	index := map[bus.ShardID]int{}
 	for _, shard := range pl.chosen.slots.owners() {
-		p := pl.members.primaryOf(shard)
-		// The register may show a promotion that gossip has not delivered yet.
-		if r := pl.voter.findRegister(shard); r != nil && r.Rec.Newer(pl.chosen.rec(shard)) {
-			p = pl.members.find(r.Rec.Primary.ID)
-		}
-		if p != nil && p.row.Shard == shard {
+		if p := pl.votingPrimary(shard); p != nil && p.row.Shard == shard {
 			index[shard] = len(shards)
 			shards = append(shards, votingShard{primary: nominate(p)})
 			shards[len(shards)-1].primary.primary = true
@@ -68,6 +63,18 @@ func (pl *voterPlanner) votingShards() (shards []votingShard, witnesses []nomine
 		}
 	}
 	return shards, witnesses
+}
+
+// votingPrimary returns the node that votes as the primary of a shard, or nil. While this voter has accepted a record that it does not
+// know to be chosen, the shard keeps its weights: of the two primaries, the one with more votes counts. A change of the voters would
+// freeze the election that decides the record, and the nodes would not agree on the new weights either.
+func (pl *voterPlanner) votingPrimary(shard bus.ShardID) *peer {
+	chosen, r := pl.chosen.rec(shard), pl.voter.findRegister(shard)
+	undecided := r != nil && r.Rec.Newer(chosen)
+	if undecided && pl.chosen.weightOf(r.Rec.Primary.ID) > pl.chosen.weightOf(chosen.Primary.ID) {
+		return pl.members.find(r.Rec.Primary.ID)
+	}
+	return pl.members.primaryOf(shard)
 }
 
 // owners lists the shards that own at least one slot.

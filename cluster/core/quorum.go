@@ -59,6 +59,14 @@ func (c voterConfig) weight(i int) int {
 	return int(c.weights[i])
 }
 
+// weightOf returns the votes of a node, which are 0 unless it is a voter.
+func (c voterConfig) weightOf(id bus.NodeID) int {
+	if i := slices.Index(c.voters, id); i >= 0 {
+		return c.weight(i)
+	}
+	return 0
+}
+
 // plus returns c with one more voter.
 func (c voterConfig) plus(id bus.NodeID, weight int) voterConfig {
 	i, _ := slices.BinarySearchFunc(c.voters, id, bus.NodeID.Compare)

@@ -168,9 +168,7 @@ func PlannedVotes(nodes []topology.Node) []int {
 	}
 	config, votes := planVoters(shards, witnesses), make([]int, len(nodes))
 	for i := range nodes {
-		if at := slices.Index(config.voters, nodes[i].ID); at >= 0 {
-			votes[i] = config.weight(at)
-		}
+		votes[i] = config.weightOf(nodes[i].ID)
 	}
 	return votes
 }

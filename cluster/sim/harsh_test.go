@@ -178,3 +178,24 @@ func TestCandidateThatMissesItsResultIsElected(t *testing.T) {
 		t.Errorf("proposed: %v; %s", proposed, report(pl, w.result()))
 	}
 }
+
+// The candidate has accepted its own record, and its request to the other voters waits for that save.
+func TestCandidateOnASlowDiskDoesNotKeepChangingTheVoters(t *testing.T) {
+	seeds := []uint64{230} // the candidate learns of the primary's failure during that save
+	for i := range uint64(seedCount(8, 2)) {
+		seeds = append(seeds, *simSeed+i)
+	}
+	for _, seed := range seeds {
+		pl := HarshPlan(seed)
+		pl.Primaries, pl.Replicas = 3, 1
+		o := beginOperations(pl, *simTrace)
+		primary, replica := o.pair()
+		fsync := pick(o.r, o.w.p.T/3, o.w.p.T, 2*o.w.p.T)
+		replica.disk.slow, replica.disk.slowAtLeast, replica.disk.slowBy = core.Never, fsync, fsync
+		o.kill(primary)
+		o.w.requireAvailable(3*o.w.p.T+30*fsync, true)
+		if o.w.bad != nil {
+			t.Errorf("seed %d: %s", pl.Seed, report(pl, o.w.result()))
+		}
+	}
+}
