@@ -18,7 +18,7 @@ func (l *leader) absentMembers(rec *bus.Rec) (ids []bus.NodeID, changed bool) {
 	idle := l.now-l.data.wroteAt >= l.t()/2
 	for _, x := range rec.ISR {
 		q := l.members.find(x.ID)
-		failed := l.cfg.Strict && idle && q != nil && q != l.me && q.failed
+		failed := l.cfg.Strict && idle && q != nil && q != l.me && q.failed()
 		stillAway := rec.IsAbsent(x.ID) && !l.dataSideReports(l.data.report.Caught, x)
 		absent := failed || stillAway
 		if absent {

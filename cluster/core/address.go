@@ -17,7 +17,7 @@ import (
 // tickSearch turns the search for moved nodes on while no quorum answers.
 func (m *Machine) tickSearch() {
 	m.expireSearches()
-	search := m.formed() && m.now-m.listeningSince > 2*m.retryEvery() && !m.members.quorumResponsive()
+	search := m.formed() && m.now-m.listeningSince > 2*m.retryEvery() && !m.live.quorumResponsive()
 	if search != m.searching {
 		m.searching, m.peersDirt = search, true
 	}
@@ -27,7 +27,7 @@ func (m *Machine) tickSearch() {
 // nodes may have restarted with each other's addresses. It adds the addresses of AdminSearch.
 func (m *Machine) searchPeers(peers []Peer) (out []Peer) {
 	for _, p := range peers {
-		if m.searching && p.IP != "" && !m.members.responsive(p.ID) && !m.members.linkedWith(p.ID) &&
+		if m.searching && p.IP != "" && !m.live.responsive(p.ID) && !m.members.find(p.ID).linked &&
 			!slices.ContainsFunc(m.meets, func(x meet) bool { return x.ip == p.IP && x.cport == p.CPort }) {
 			out = append(out, Peer{IP: p.IP, CPort: p.CPort, MembersOnly: true})
 		}

@@ -475,7 +475,7 @@ func (m *Machine) failover(a *Admin) {
 	case primary == nil:
 		m.reply(a.Tok, "ERR I'm a replica but my master is unknown to me")
 		return
-	case a.Mode == FailoverPlain && (primary.failed || primary.suspect || !primary.linked):
+	case a.Mode == FailoverPlain && (primary.marked() || !primary.linked):
 		m.reply(a.Tok, "ERR Master is down or failed, please use CLUSTER FAILOVER FORCE")
 		return
 	case a.Mode == FailoverPlain && m.leader.hand.role == handReplica && m.leader.hand.peer == primary.row.ID:
@@ -496,7 +496,7 @@ func (m *Machine) failover(a *Admin) {
 		m.takeClaims(primary, reason)
 	default:
 		startAt := m.now
-		if primary != nil && !primary.failed && !primary.suspect && primary.linked {
+		if primary != nil && !primary.marked() && primary.linked {
 			// A primary that lives is asked to step down, which loses nothing and takes three round
 			// trips; its lease would have to run out otherwise. It need not answer.
 			m.leader.requestHandover(primary.row.ID)

@@ -153,7 +153,7 @@ func (as *slotAssigner) unassign(a *Admin, set slot.Set) {
 	var mine, lost slot.Set // lost have an owner that does not serve them
 	for n, ok := set.Next(0); ok; n, ok = set.Next(int(n) + 1) {
 		switch p := as.owners.of(n); {
-		case p == nil || p.failed:
+		case p == nil || p.failed():
 			lost.Add(n)
 		case p.row.Shard == as.me.row.Shard:
 			mine.Add(n)

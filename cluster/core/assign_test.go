@@ -126,7 +126,7 @@ func TestDelSlotsOfOthers(t *testing.T) {
 	// Who has died has nothing to say.
 	n.delay = Millisecond
 	a.kill()
-	n.until(10*Second, "failed", func() bool { return b.m.members.find(a.id).failed })
+	n.until(10*Second, "failed", func() bool { return b.m.members.find(a.id).failed() })
 	b.ok(Admin{Kind: AdminDelSlots, Slots: one})
 	_, owned := b.m.slots.at(7)
 	assert.False(t, owned)

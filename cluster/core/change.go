@@ -34,6 +34,7 @@ const (
 type changer struct {
 	*env
 	members *membership  // read only
+	live    *liveness    // read only
 	chosen  *chosenState // read only
 	voter   *voter
 	plan    *voterPlanner
@@ -114,7 +115,7 @@ func without(ids []bus.NodeID, id bus.NodeID) []bus.NodeID {
 func (c *changer) forgetful() (id bus.NodeID) {
 	for _, v := range c.chosen.voters {
 		p := c.members.find(v)
-		if p != nil && (p == c.me && c.voter.resigned() || p != c.me && p.stat.Flags&bus.StatForgot != 0 && c.members.silent(p) < c.t()/2) {
+		if p != nil && (p == c.me && c.voter.resigned() || p != c.me && p.stat.Flags&bus.StatForgot != 0 && c.live.silent(p) < c.t()/2) {
 			return v
 		}
 	}
@@ -273,7 +274,7 @@ func (c *changer) endLeases() {
 	next.mergeLeases(c.old, c.final, c.now)
 	quarantined := slices.ContainsFunc(next.regs, func(r shardRegister) bool { return r.quarantineUntil > c.now })
 	for i, id := range c.old.voters {
-		if quarantined && c.final[i] == nil && c.members.responsive(id) && c.now-c.begun < c.tickEvery()/2 {
+		if quarantined && c.final[i] == nil && c.live.responsive(id) && c.now-c.begun < c.tickEvery()/2 {
 			return // another answer may lift the quarantine
 		}
 	}
@@ -328,7 +329,7 @@ func (c *changer) askInstall() {
 			ids = append(ids, id)
 		}
 	}
-	if live := slices.DeleteFunc(slices.Clone(ids), func(id bus.NodeID) bool { return !c.members.responsive(id) }); len(live) > 0 {
+	if live := slices.DeleteFunc(slices.Clone(ids), func(id bus.NodeID) bool { return !c.live.responsive(id) }); len(live) > 0 {
 		ids = live
 	}
 	if k := c.asked % (len(ids) + 1); k < len(ids) {

@@ -14,6 +14,7 @@ import (
 type componentInputs struct {
 	env     env
 	members membership
+	live    liveness
 	chosen  chosenState
 	owners  slotOwners
 	out     output
@@ -27,6 +28,7 @@ func newComponentInputs() *componentInputs {
 	in.members = membership{env: e, chosen: &in.chosen}
 	in.owners = slotOwners{members: &in.members, chosen: &in.chosen, stale: true}
 	in.out = output{env: e, members: &in.members, chosen: &in.chosen, dirty: map[string]bool{}}
+	in.live = liveness{env: e, members: &in.members, chosen: &in.chosen, owners: &in.owners, out: &in.out}
 	in.members.keepOnlySelf()
 	in.members.add(nid(2))
 	in.members.add(nid(3))
@@ -58,12 +60,12 @@ func (in *componentInputs) lastSent() bus.Body {
 }
 
 func (in *componentInputs) planner() *voterPlanner {
-	return &voterPlanner{env: &in.env, members: &in.members, chosen: &in.chosen, owners: &in.owners, voter: &voterState{}, departures: &departureQueue{}}
+	return &voterPlanner{env: &in.env, members: &in.members, live: &in.live, chosen: &in.chosen, owners: &in.owners, voter: &voterState{}, departures: &departureQueue{}}
 }
 
 func TestSlotProposerReturnsTheChosenMapBeforeItReplies(t *testing.T) {
 	in := newComponentInputs()
-	sp := slotProposer{env: &in.env, members: &in.members, chosen: &in.chosen, voter: &voter{}, out: &in.out}
+	sp := slotProposer{env: &in.env, members: &in.members, live: &in.live, chosen: &in.chosen, voter: &voter{}, out: &in.out}
 	sp.wantSlots(slotOp{tok: 7, set: setOfSlots([]slot.Slot{9}), to: nid(11)})
 	ballot := in.lastSent().(*bus.SlotPrepare).Ballot
 	promise := &bus.SlotPromise{Ballot: ballot, OK: true, Reg: bus.SlotReg{Ver: 1, Spans: in.chosen.slots.spans()}}
@@ -124,7 +126,7 @@ func TestRedirectorHoldsASlotUntilItsNewPrimaryKnowsTheMap(t *testing.T) {
 func TestFormerSavesAPromiseAndRefusesLowerBallots(t *testing.T) {
 	in := newComponentInputs()
 	in.chosen.voterVer = 0
-	f := former{env: &in.env, members: &in.members, chosen: &in.chosen, out: &in.out}
+	f := former{env: &in.env, members: &in.members, live: &in.live, chosen: &in.chosen, out: &in.out}
 	refusal := func(founder byte, step bus.FormStep, round uint64) string {
 		f.onForm(in.peer(founder), &bus.Form{Step: step, Founder: nid(founder), Ballot: round, Made: bus.Ballot{Round: round, By: nid(founder)}})
 		return in.lastSent().(*bus.FormAck).Refuse
@@ -154,7 +156,7 @@ func TestVoterPlannerKeepsItsPlanUntilInvalidated(t *testing.T) {
 
 func TestChangerReturnsTheNextVersionOnceAQuorumHasInstalledIt(t *testing.T) {
 	in := newComponentInputs()
-	c := changer{env: &in.env, members: &in.members, chosen: &in.chosen, voter: &voter{}, out: &in.out}
+	c := changer{env: &in.env, members: &in.members, live: &in.live, chosen: &in.chosen, voter: &voter{}, out: &in.out}
 	next := equalWeights([]bus.NodeID{nid(2), nid(3)})
 	c.beginChange(1, in.chosen.voterConfig, next, "test")
 	for _, i := range []byte{2, 3} {
@@ -177,7 +179,7 @@ func TestChangerReturnsTheNextVersionOnceAQuorumHasInstalledIt(t *testing.T) {
 
 func TestDeparturesWaitInOrderForAVoterChangeUntilTheirDeadline(t *testing.T) {
 	in := newComponentInputs()
-	ds := departures{env: &in.env, members: &in.members, chosen: &in.chosen, data: &localData{}, plan: in.planner(),
+	ds := departures{env: &in.env, members: &in.members, live: &in.live, chosen: &in.chosen, data: &localData{}, plan: in.planner(),
 		change: &changeState{phase: changeFreezing}, out: &in.out}
 	ds.add(&Admin{Kind: AdminForget, Tok: 1})
 	ds.add(&Admin{Kind: AdminForget, Tok: 2, Grouped: true}) // by itself, it would not wait

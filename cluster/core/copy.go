@@ -14,6 +14,7 @@ import (
 type localData struct {
 	*env
 	members *membership  // read only
+	live    *liveness    // read only
 	chosen  *chosenState // read only
 	out     *output
 
@@ -114,7 +115,7 @@ func (d *localData) update(report Local, leased bool) {
 	streamed := now.LinkUp || now.Synced && !old.Synced
 	// LinkUp stays true for a while after the primary becomes unreachable, so also require progress or a responsive
 	// primary.
-	if !replica || (old.LinkUp || streamed) && (old.Offset != now.Offset || d.members.responsive(d.chosen.myPrimary())) {
+	if !replica || (old.LinkUp || streamed) && (old.Offset != now.Offset || d.live.responsive(d.chosen.myPrimary())) {
 		d.fedAt = d.now
 	}
 	d.synced = (d.synced || streamed || leased) && !d.rules.copyBeingReplaced(&now)

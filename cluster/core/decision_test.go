@@ -285,7 +285,7 @@ func TestALifeThatEndedMakesRoom(t *testing.T) {
 	require.True(t, first.m.sameConfig(voter.m.voterConfig) && slices.Contains(first.m.voters, first.id))
 	n.until(10*Second, "all is well", func() bool {
 		for _, x := range n.nodes {
-			if x.view.State != topology.StateOK || x.m.members.find(first.id).suspect || x.m.change.forgetful() != (bus.NodeID{}) {
+			if x.view.State != topology.StateOK || x.m.members.find(first.id).marked() || x.m.change.forgetful() != (bus.NodeID{}) {
 				return false
 			}
 		}
@@ -549,6 +549,6 @@ func TestHearsayIsNotPassedOn(t *testing.T) {
 	dead.kill()
 	n.run(Second)
 	told.m.Step(n.now, Input{Kind: InMsg, From: helper.id, Msg: &bus.Msg{Header: helper.m.header(helper.m.voterVer), Body: &bus.Ping{Reply: true, For: dead.id}}})
-	require.Zero(t, told.m.members.silent(told.m.members.find(dead.id)))
+	require.Zero(t, told.m.live.silent(told.m.members.find(dead.id)))
 	require.False(t, answers(told.m))
 }

@@ -10,7 +10,7 @@ func (m *Machine) detach(a *Admin) (refusal string) {
 		return ""
 	case m.leader.inHandover():
 		return "TRYAGAIN A manual failover is in progress"
-	case a.Keys > 0 && !m.data.report.LinkUp && !m.members.responsive(m.myPrimary()):
+	case a.Keys > 0 && !m.data.report.LinkUp && !m.live.responsive(m.myPrimary()):
 		return "ERR The primary is unreachable, so this replica may have the only copy of its data. Use CLUSTER FAILOVER to promote it, or CLUSTER RESET to discard the data"
 	}
 	m.leader.cancelFirstRecord()

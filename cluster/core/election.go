@@ -111,11 +111,11 @@ func (l *leader) forceCanWin(base *bus.Rec) bool {
 func (l *leader) syncsFromWorkingPrimary(base *bus.Rec) bool {
 	const impaired = bus.StatStuck | bus.StatSlowDisk | bus.StatLoading | bus.StatUnleased
 	p := l.members.find(base.Primary.ID)
-	if p == nil || p == l.me || p.failed {
+	if p == nil || p == l.me || p.failed() {
 		return false
 	}
 	justStarted := l.now-l.listeningSince < l.t()/2
-	works := (justStarted || l.members.responsive(p.row.ID)) && p.stat.Flags&impaired == 0
+	works := (justStarted || l.live.responsive(p.row.ID)) && p.stat.Flags&impaired == 0
 	return !l.cfg.Strict && works && l.data.awaitsSync()
 }
 
@@ -144,7 +144,7 @@ func (l *leader) restoreCandidacy(rec *bus.Rec) (bus.VoteReason, obstacle) {
 func (l *leader) primaryWorks(rec *bus.Rec) bool {
 	p := l.members.find(rec.Primary.ID)
 	return p != nil && p.statInc <= rec.Primary.Inc && !l.unleasedTooLong(p) && (p.exit() == nil || !l.data.synced) &&
-		(l.now-max(p.heardAt, l.listeningSince, p.addedAt) < l.t() || !p.suspect && l.catchingUp())
+		(l.now-max(p.heardAt, l.listeningSince, p.addedAt) < l.t() || !p.marked() && l.catchingUp())
 }
 
 // loadGrace is how long a replica lets a restarted primary load before it stands.
@@ -330,7 +330,7 @@ func (l *leader) loseRound(why electionLoss, wait Mono) {
 func (l *leader) roundIsLost() bool {
 	e := &l.election
 	return l.chosen.blocks(func(i int) bool {
-		return e.nacks[i] || e.phase == voting && e.waits[i] > 0 || !l.members.available(l.chosen.voters[i])
+		return e.nacks[i] || e.phase == voting && e.waits[i] > 0 || !l.live.available(l.chosen.voters[i])
 	})
 }
 
@@ -364,7 +364,7 @@ func (l *leader) timeToQuorum() Mono {
 	waits := l.election.waits
 	ready := slices.Max(waits)
 	for _, at := range waits {
-		if at > 0 && at < ready && l.chosen.isQuorum(func(i int) bool { return waits[i] <= at && l.members.responsive(l.chosen.voters[i]) }) {
+		if at > 0 && at < ready && l.chosen.isQuorum(func(i int) bool { return waits[i] <= at && l.live.responsive(l.chosen.voters[i]) }) {
 			ready = at
 		}
 	}
@@ -485,6 +485,6 @@ func (l *leader) effectiveReason(base *bus.Rec, inSync bool) bus.VoteReason {
 // would replace a working primary by a node without a copy.
 func (l *leader) forceTakesOver(base *bus.Rec) bool {
 	p := l.members.find(base.Primary.ID)
-	primaryDown := p == nil || p.suspect || p.failed || l.notice.active()
+	primaryDown := p == nil || p.marked() || l.notice.active()
 	return !l.cfg.Strict && (primaryDown || !l.data.stat().Marker.IsZero())
 }

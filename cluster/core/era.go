@@ -49,15 +49,15 @@ func (m *Machine) beginEra(order string) { m.install(m.change.announceEra(order)
 // announceEra sends the first INSTALL of a new era to the neighbors. The caller must install it on this node.
 func (c *changer) announceEra(order string) *bus.Install {
 	set := []bus.NodeID{c.self}
-	for _, p := range c.members.neighbors {
-		if len(set) < maxVoters && c.members.inReach(p.row.ID) && p.ver == c.chosen.voterVer {
+	for _, p := range c.live.neighbors {
+		if len(set) < maxVoters && !p.marked() && p.heardAt > 0 && p.ver == c.chosen.voterVer {
 			set = append(set, p.row.ID)
 		}
 	}
 	config := equalWeights(set[:len(set)-1+len(set)%2]) // an odd number; the policy adjusts it afterwards
 	c.out.event(EvEra, bus.NodeID{}, 0, "%s is proceeding WITHOUT A MAJORITY OF THE VOTERS (missing: %s); new voters: %s. "+
 		"If the missing voters are partitioned rather than down, both sides now accept writes, and theirs will be lost when they reconnect",
-		order, shorts(c.members.missingVoters()), shorts(config.voters))
+		order, shorts(c.live.missingVoters()), shorts(config.voters))
 
 	ver := (max(c.chosen.voterVer, c.chosen.slots.ver)>>eraCount+1)<<eraCount | c.rng.next()>>(64-eraCount+eraDrawn)<<eraDrawn
 	first := bus.Ballot{Round: 1, By: c.self}
@@ -68,7 +68,7 @@ func (c *changer) announceEra(order string) *bus.Install {
 		r.VoterVer = ver
 		b.Regs = append(b.Regs, bus.Register{Shard: r.Shard, Promised: r.Epoch, Rec: r})
 	}
-	for _, p := range c.members.neighbors { // before the news of the voters, so that these come with their records and their map
+	for _, p := range c.live.neighbors { // before the news of the voters, so that these come with their records and their map
 		c.out.send(p.row.ID, b)
 	}
 	return b

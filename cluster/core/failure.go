@@ -47,14 +47,14 @@ func (m *Machine) learnFail(f *bus.FailNote) {
 		m.changed(func(r *bus.Row) { r.Ver = max(r.Ver, f.Ver) })
 		return
 	}
-	m.detector.onFailNote(p, f.By)
+	m.live.onFailNote(p, f.By)
 }
 
-// tellFails tells a process that has just been started who has failed: that was news before its time.
+// tellFails tells p which nodes have failed.
 func (m *Machine) tellFails(p *peer) {
 	b := &bus.Ping{Reply: true, Stat: m.stat()}
 	for _, q := range m.members.nodes {
-		if q.failed && q != p && len(b.Fails) < rowsPerTable {
+		if q.failed() && q != p && len(b.Fails) < rowsPerTable {
 			b.Fails = append(b.Fails, bus.FailNote{ID: q.row.ID, Ver: q.row.Ver, By: m.self, Count: uint16(len(q.reports))})
 		}
 	}
@@ -94,7 +94,7 @@ func (m *Machine) stateNow() (topology.State, string) {
 		for i := range m.owners.owned {
 			n := m.owners.owned[i].count
 			missing -= n
-			if m.members.nodes[i].failed {
+			if m.members.nodes[i].failed() {
 				down += n
 			}
 		}

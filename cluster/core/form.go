@@ -44,6 +44,7 @@ const maxVoters = 7
 type former struct {
 	*env
 	members *membership  // read only
+	live    *liveness    // read only
 	chosen  *chosenState // read only
 	owners  *slotOwners
 	data    *localData // read only
@@ -161,7 +162,7 @@ func (f *former) formRefusal(meeting bool) string {
 		case len(owners) > 1 && epochs[claimEpoch(p)]:
 			return fmt.Sprintf("epoch %d is claimed twice", p.row.Epoch)
 		case p == f.me, f.missing(p):
-		case p.heardAt == 0 || p.suspect || p.failed || f.members.silent(p) > f.t()/2+f.pingEvery():
+		case p.heardAt == 0 || p.marked() || f.live.silent(p) > f.t()/2+f.pingEvery():
 			return id + " has not responded"
 		case p.table != f.members.hash:
 			return id + " has a different node table"
@@ -192,7 +193,7 @@ func (f *former) founder() *peer {
 
 // missing: p is failed and has been silent for so long that it no longer serves. A seeded cluster has no data yet, and waits for p.
 func (f *former) missing(p *peer) bool {
-	return p != f.me && !f.awaitsFounding() && p.failed && f.members.silent(p) > f.t()+f.t()/2
+	return p != f.me && !f.awaitsFounding() && p.failed() && f.live.silent(p) > f.t()+f.t()/2
 }
 
 // tick starts or continues an attempt, and returns the slot owners that are due for a ping.

@@ -15,11 +15,11 @@ func (m *Machine) push() {
 		return
 	}
 	if m.peersDirt {
-		m.members.chooseNeighbors(m.form.founds)
+		m.live.chooseNeighbors(m.form.founds)
 	}
 	b := &bus.Ping{Reply: true, Stat: m.stat()}
 	m.news.fillPush(b)
-	for _, p := range m.members.neighbors {
+	for _, p := range m.live.neighbors {
 		m.send(p.row.ID, b)
 	}
 }
@@ -41,7 +41,7 @@ func (m *Machine) ping(p *peer) {
 	if m.dormant() { // all it does is ask (tickOlder)
 		return
 	}
-	b := &bus.Ping{Stat: m.stat(), Suspects: m.detector.suspects(), Open: m.marks.forReplica(p)}
+	b := &bus.Ping{Stat: m.stat(), Suspects: m.live.suspects(), Open: m.marks.forReplica(p)}
 	m.address(p, b)
 	m.news.fill(b, newsPerPing)
 	if p.heardAt == 0 { // it may know another process by my name, at another address
@@ -64,9 +64,9 @@ func (m *Machine) address(p *peer, b *bus.Ping) {
 // sender's position, which sets and votes are judged by.
 func (m *Machine) tickLinks() {
 	if m.peersDirt {
-		m.members.chooseNeighbors(m.form.founds)
+		m.live.chooseNeighbors(m.form.founds)
 	}
-	for _, p := range m.members.neighbors {
+	for _, p := range m.live.neighbors {
 		if m.pingDue(p) {
 			m.ping(p)
 		}
@@ -75,17 +75,8 @@ func (m *Machine) tickLinks() {
 
 // heard notes a sign of life and what every header tells.
 func (m *Machine) heard(p *peer, msg *bus.Msg, addr string) {
-	alive := !p.unserving()
-	if b, ok := msg.Body.(*bus.Ping); ok {
-		alive = b.Stat.Flags&bus.StatStuck == 0
-	}
-	if alive {
-		p.heardAt, p.ownAt = m.now, m.now
-		if msg.VoterVer == 0 && m.now-m.wokenAt > m.t()/10 { // who was stopped first reads what is old
-			p.plainAt = m.now
-		}
-	}
-	p.pongMs, p.pongAt, p.linked = m.wall, m.now, true
+	m.live.received(p, msg)
+	p.pongMs, p.pongAt = m.wall, m.now
 	p.pingMs = 0
 	if msg.Boot != p.boot {
 		// Each start is counted in the state file, and an incarnation is in it before anyone hears of it: this one's is an old one.
@@ -117,9 +108,6 @@ func (m *Machine) heard(p *peer, msg *bus.Msg, addr string) {
 		if p.row.IP == "" {
 			m.peersDirt, m.viewDirty = true, true
 		}
-	}
-	if alive && (p.suspect || p.failed) {
-		m.detector.markAlive(p, "received a message from it")
 	}
 	m.seeEpoch(msg.Epoch)
 	m.viewStale = true
@@ -155,21 +143,13 @@ func (m *Machine) onPing(p *peer, b *bus.Ping) {
 	for i := range b.Fails {
 		m.learnFail(&b.Fails[i])
 	}
-	m.detector.onSuspicions(p, b.Suspects)
+	m.live.onSuspicions(p, b.Suspects)
 	m.marks.learn(p, b.Open)
-	if !b.For.IsZero() {
-		if q := m.members.find(b.For); q != nil && q != m.me && !q.unserving() {
-			q.heardAt = m.now // a helper heard it for us
-			if p.ver == 0 {
-				q.plainAt = m.now
-			}
-			if q.suspect {
-				m.detector.markAlive(q, "reported reachable by "+p.row.ID.Short())
-			}
-		}
+	if q := m.members.find(b.For); q != nil {
+		m.live.heardThrough(p, q)
 	}
 	if !b.Reply && m.members.find(p.row.ID) != nil {
-		r := &bus.Ping{Seq: b.Seq, Reply: true, Stat: m.stat(), Suspects: m.detector.suspects(), Open: m.marks.forReplica(p)}
+		r := &bus.Ping{Seq: b.Seq, Reply: true, Stat: m.stat(), Suspects: m.live.suspects(), Open: m.marks.forReplica(p)}
 		m.address(p, r)
 		m.news.fill(r, newsPerPing)
 		m.send(p.row.ID, r)
@@ -231,7 +211,7 @@ func (m *Machine) compare(p *peer, msg *bus.Msg) {
 	if p.mismatch < 2 || m.now-p.askedAt < m.pingEvery()/2 {
 		return
 	}
-	if (!m.members.fullMesh || m.members.largeMesh()) && m.now-m.comparedAt < m.pingEvery()/2 {
+	if (!m.members.fullMesh() || m.members.largeMesh()) && m.now-m.comparedAt < m.pingEvery()/2 {
 		return // what one peer tells makes most of the others' tables equal
 	}
 	p.mismatch, p.askedAt, m.comparedAt = 0, m.now, m.now
@@ -269,7 +249,7 @@ func (m *Machine) sendTable(p *peer, mask, want uint64) {
 			continue
 		}
 		t.Rows = append(t.Rows, q.row)
-		if q.failed {
+		if q.failed() {
 			t.Fails = append(t.Fails, bus.FailNote{ID: q.row.ID, Ver: q.row.Ver, By: m.self})
 		}
 		if len(t.Rows) >= rowsPerTable {
@@ -363,7 +343,7 @@ func (m *Machine) learnVoters(ver uint64, config voterConfig) {
 		m.startFormed()
 	}
 	m.viewDirty, m.peersDirt, m.roleDirt, m.owners.stale = true, true, true, true
-	for _, p := range m.members.neighbors { // whoever hears it asks for it if its own is older
+	for _, p := range m.live.neighbors { // whoever hears it asks for it if its own is older
 		m.send(p.row.ID, m.voterSet(ver, config))
 	}
 }

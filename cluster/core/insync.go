@@ -156,7 +156,7 @@ func (l *leader) memberToAdd(rec *bus.Rec) (bus.Member, bool) {
 	last, _ := l.members.index(l.inSync.timedOut)
 	for i := range l.members.nodes {
 		q := l.members.nodes[(last+1+i)%len(l.members.nodes)]
-		if q == l.me || q.row.Shard != rec.Shard || q.suspect || q.statAt == 0 || q.stat.Shard != rec.Shard {
+		if q == l.me || q.row.Shard != rec.Shard || q.marked() || q.statAt == 0 || q.stat.Shard != rec.Shard {
 			continue
 		}
 		x := l.members.incarnationOf(q)

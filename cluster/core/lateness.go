@@ -132,9 +132,9 @@ func (l *leader) trackSpells() {
 func (l *leader) decideOnLate(replica bus.NodeID) string {
 	o := l.observeLateness(replica)
 	o.deciding = true
-	if q := l.members.find(replica); l.cfg.AckTimeout <= 0 && q != nil && !q.failed {
+	if q := l.members.find(replica); l.cfg.AckTimeout <= 0 && q != nil && !q.failed() {
 		o.mayExtend = true
-		o.silentFor = l.members.silent(q)
+		o.silentFor = l.live.silent(q)
 		o.suspected = l.suspectedLinks(replica)
 		o.votersSteady = l.quorumWithout(replica, func(r *roundTrips) bool {
 			return r.steadySince(l.now-frozenAckTimeouts*o.ackTimeout, l.now, o.ackTimeout)

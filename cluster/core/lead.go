@@ -14,6 +14,7 @@ import (
 type leader struct {
 	*env
 	members *membership  // read only
+	live    *liveness    // read only
 	chosen  *chosenState // read only
 	owners  *slotOwners
 	data    *localData

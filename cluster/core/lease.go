@@ -129,7 +129,7 @@ func (l *leader) requestLease(voter bus.NodeID, req *bus.LeaseReq) {
 
 // withholdsRenewal reports whether this primary could not serve under a lease, or would only delay its successor.
 func (l *leader) withholdsRenewal(rec *bus.Rec) bool {
-	return l.wantsNoLease() || l.awaitsMembers(rec) || l.rules.renewalFutile(l.now >= l.lease.expires, l.chosen.quorumOf(l.members.available))
+	return l.wantsNoLease() || l.awaitsMembers(rec) || l.rules.renewalFutile(l.now >= l.lease.expires, l.chosen.quorumOf(l.live.available))
 }
 
 // wantsNoLease reports whether this node cannot serve, or is leaving its shard to a replica.
@@ -142,7 +142,7 @@ func (l *leader) wantsNoLease() bool {
 func (l *leader) awaitsMembers(rec *bus.Rec) bool {
 	return l.data.resumed && l.cfg.Strict && l.now-l.listeningSince < l.t()/2 && slices.ContainsFunc(rec.ISR, func(x bus.Member) bool {
 		q := l.members.find(x.ID)
-		return q != nil && q != l.me && !q.failed && !q.leaving() && q.statAt == 0
+		return q != nil && q != l.me && !q.failed() && !q.leaving() && q.statAt == 0
 	})
 }
 
@@ -237,7 +237,7 @@ func (l *leader) claimDeadline() Mono {
 		return Never
 	}
 	c := &l.claimLease
-	if l.members.fullMesh || l.now >= c.cachedUntil || l.members.changes != c.cachedFor {
+	if l.members.fullMesh() || l.now >= c.cachedUntil || l.members.changes != c.cachedFor {
 		c.cached, c.cachedUntil, c.cachedFor = l.computeClaimDeadline(), l.now+l.tickEvery(), l.members.changes
 	}
 	return c.cached

@@ -30,6 +30,7 @@ const (
 type departures struct {
 	*env
 	members  *membership  // read only
+	live     *liveness    // read only
 	chosen   *chosenState // read only
 	data     *localData   // read only
 	leader   *leader      // read only
@@ -75,7 +76,7 @@ func (ds *departures) add(a *Admin) {
 
 // mustGiveUpVote reports whether this node is leaving for good, or would leave the other voters without a quorum.
 func (pl *voterPlanner) mustGiveUpVote() bool {
-	remains := func(id bus.NodeID) bool { return id != pl.self && pl.members.responsive(id) }
+	remains := func(id bus.NodeID) bool { return id != pl.self && pl.live.responsive(id) }
 	reset := func(d departure) bool { return d.cmd.Kind == AdminReset }
 	return pl.me.leaving() && (!pl.chosen.quorumOf(remains) || slices.ContainsFunc(*pl.departures, reset))
 }
@@ -116,7 +117,7 @@ func (ds *departures) finish(refusal string) {
 // advance reports whether d has finished waiting.
 func (ds *departures) advance(d *departure) bool {
 	patient := func() bool {
-		return ds.now < d.until && !d.cmd.Grouped && !ds.dormant() && ds.members.quorumResponsive()
+		return ds.now < d.until && !d.cmd.Grouped && !ds.dormant() && ds.live.quorumResponsive()
 	}
 	if d.step == handingShard {
 		if patient() && ds.handShard(d) {
@@ -135,7 +136,7 @@ func (ds *departures) advance(d *departure) bool {
 // to it also need a quorum of the former voters.
 func (ds *departures) awaitsSharedState(d *departure) bool {
 	pending := ds.data.report.SharedPending
-	if pending == 0 || ds.chosen.voterVer < pending || d.cmd.Grouped || ds.dormant() || !ds.members.quorumResponsive() {
+	if pending == 0 || ds.chosen.voterVer < pending || d.cmd.Grouped || ds.dormant() || !ds.live.quorumResponsive() {
 		return false
 	}
 	limit := d.began + sharedWindow
@@ -153,7 +154,7 @@ func (ds *departures) awaitsSharedState(d *departure) bool {
 func (ds *departures) repliesWaitForMe() bool {
 	rec := ds.chosen.rec(ds.me.row.Shard)
 	return ds.leader.commitsAwaitSet() && ds.me.leaving() && rec.Has(ds.member()) &&
-		ds.members.responsive(rec.Primary.ID) && !ds.members.find(rec.Primary.ID).leaving()
+		ds.live.responsive(rec.Primary.ID) && !ds.members.find(rec.Primary.ID).leaving()
 }
 
 // handShard reports whether a handover is running or may still begin. The time in which a replica catches up, at most
@@ -206,7 +207,7 @@ func (ds *departures) explainKeptShard() {
 		why, passes := ds.stepDown.successorObstacle(p, rec)
 		switch {
 		case why != "" && !passes:
-		case !ds.members.quorumResponsive():
+		case !ds.live.quorumResponsive():
 			why = "no quorum of voters is reachable"
 		case ds.leader.inHandover(), ds.leader.leads(rec) && ds.leader.lease.held:
 			why = cmp.Or(why, "the replica has not taken over in time")

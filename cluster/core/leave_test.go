@@ -66,7 +66,7 @@ func TestStoppingPrimaryWaitsForAReplicaThatCatchesUp(t *testing.T) {
 		n.run(Second)
 		replica.unfed, replica.local.Loading = true, loading
 		replica.start(false)
-		n.until(Second, "connected", func() bool { return primary.m.members.linkedWith(replica.id) })
+		n.until(Second, "connected", func() bool { return primary.m.members.find(replica.id).linked })
 		n.at(8*Second, func() { replica.unfed, replica.local.Loading = false, false })
 		primary.leave()
 		require.True(t, replica.serves())

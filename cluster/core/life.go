@@ -92,7 +92,7 @@ func (m *Machine) heardOlder(p *peer, msg *bus.Msg) {
 		return
 	}
 	p.olderSentAt = m.now
-	b := &bus.Older{Life: p.newest(), Inc: max(p.row.Inc, p.statInc), Gone: ask != nil && ask.Ask && m.members.silent(p) > m.t()}
+	b := &bus.Older{Life: p.newest(), Inc: max(p.row.Inc, p.statInc), Gone: ask != nil && ask.Ask && m.live.silent(p) > m.t()}
 	if b.Gone {
 		p.deafTo, p.deafEnd = b.Life, m.now+m.t()
 	}
@@ -102,7 +102,7 @@ func (m *Machine) heardOlder(p *peer, msg *bus.Msg) {
 // tellLife has the other voters hear at once of a new life of p, when the old one was well a moment
 // ago: it may live on, and one of them may hear only that one.
 func (m *Machine) tellLife(p *peer) {
-	if !slices.Contains(m.voters, m.self) || m.members.silent(p) > m.t() {
+	if !slices.Contains(m.voters, m.self) || m.live.silent(p) > m.t() {
 		return
 	}
 	b := &bus.Ping{Reply: true, Stat: m.stat(), Rows: []bus.Row{p.row}}
@@ -173,7 +173,7 @@ func (m *Machine) tickOlder() {
 			return
 		}
 		s.sentAt = m.now
-		m.members.chooseNeighbors(m.form.founds)
+		m.live.chooseNeighbors(m.form.founds)
 		for _, p := range m.members.nodes {
 			if p != m.me && (p.pinging || p.linked) {
 				m.probe(p)

@@ -224,7 +224,7 @@ func TestPartialMesh(t *testing.T) {
 	n.run(3 * Second)
 	links := 0
 	for _, x := range n.nodes {
-		links = max(links, len(x.m.members.neighbors))
+		links = max(links, len(x.m.live.neighbors))
 	}
 	require.Less(t, links, 31, "log2(40)+4 peers and 20 voters")
 	before, msgs := n.bytes, n.count()

@@ -12,11 +12,11 @@
 //
 //	env              env.go         configuration, time and this node's identity
 //	chosenState      chosen.go      the voter configuration, shard records and slot map that the voters have chosen
-//	membership       membership.go  the known nodes, their liveness, bans and the gossip neighbors
+//	membership       membership.go  the known nodes and the bans
 //	slotOwners       owners.go      the node that serves each slot
 //	output           output.go      the messages, saves and events of the current step
 //	newsQueue        news.go        the changes to gossip
-//	failureDetector  detector.go    suspicions and failure marks
+//	liveness         liveness.go    when each peer was heard, the suspect and failed marks, and whom to ping
 //	migrationMarks   open.go        the MIGRATING and IMPORTING marks
 //	localData        copy.go        the state of this node's copy of the data
 //	copyJudge        peercopy.go    what is known about the copies of other nodes
@@ -89,7 +89,7 @@ type Machine struct {
 	members  membership
 	owners   slotOwners
 	news     newsQueue
-	detector failureDetector
+	live     liveness
 	marks    migrationMarks
 	data     localData
 	copies   copyJudge
@@ -406,12 +406,12 @@ func (m *Machine) tick() {
 	}
 	m.pauseTimeouts()
 	m.voter.boundLeases()
-	m.members.excuseUnleasedPrimary()
+	m.live.excuseUnleasedPrimary()
 	m.leader.survey.tick()
 	m.tickMeets()
 	m.members.expireBans()
 	m.tickLinks()
-	m.detector.tick(m.voter.startedAt)
+	m.live.tick(m.voter.startedAt)
 	m.tickClaims()
 	m.prop.readMap()
 	m.prop.tick()
@@ -456,7 +456,7 @@ func (m *Machine) onMsg(from bus.NodeID, addr string, msg *bus.Msg) {
 			}
 			return
 		}
-		if msg.Boot < m.rules.currentBootID(&m.members, p) {
+		if msg.Boot < m.rules.currentBootID(&m.live, p) {
 			m.heardOlder(p, msg)
 			return
 		}
@@ -490,7 +490,7 @@ func (m *Machine) onMsg(from bus.NodeID, addr string, msg *bus.Msg) {
 		m.onOlder(p, b)
 	}
 	if m.dormant() {
-		p.heardAt = m.now
+		m.live.receivedWhileDormant(p)
 		return
 	}
 	m.heard(p, msg, addr)
@@ -517,8 +517,7 @@ func (m *Machine) dispatch(p *peer, msg *bus.Msg) {
 	case *bus.VoterSet:
 		m.onVoterSet(p, b)
 	case *bus.Suspect:
-		m.detector.onSuspicions(p, b.Nodes)
-		if !m.formed() && m.detector.mustConfirm(b.Nodes) {
+		if m.live.onSuspicions(p, b.Nodes) { // p has missed the verdict, or a late message has cleared its mark
 			m.tellFails(p)
 		}
 	case *bus.Probe:

@@ -1,15 +1,13 @@
 package core
 
 import (
-	"math/bits"
 	"slices"
 	"sort"
 
 	"github.com/sextantdb/sextant/bus"
 )
 
-// membership is the table of known nodes: their rows, when each was last heard, which are banned, and which
-// this node keeps a connection to. It sends nothing and saves nothing.
+// membership is the table of known nodes: their rows, and which are banned. It sends nothing and saves nothing.
 type membership struct {
 	*env
 	chosen *chosenState // read only
@@ -23,9 +21,6 @@ type membership struct {
 	hash    uint64
 	buckets [bus.HashBuckets]uint64
 	changes uint64 // counts the changes of hash
-
-	neighbors []*peer // the nodes that this node pings, sorted by ID
-	fullMesh  bool    // neighbors are all other nodes
 }
 
 // peer is a known node and what this node has observed of it.
@@ -37,19 +32,13 @@ type peer struct {
 	outdated bool // its running process has a release that this one cannot work with
 
 	// The connection.
-	seenIP   string // its remote address
-	linked   bool
-	closedAt Mono // when the last connection closed
-	pinging  bool // the peer is in membership.neighbors
-	sentAt   Mono // last message that expects an answer
-	pingMs   int64
-	pongMs   int64
-	pongAt   Mono // the moment of pongMs
+	seenIP string // its remote address
+	sentAt Mono   // last message that expects an answer
+	pingMs int64
+	pongMs int64
+	pongAt Mono // the moment of pongMs
 
-	// Signs of life; 0 means never.
-	heardAt Mono // last valid message, or indirect probe that succeeded
-	ownAt   Mono // last valid message; only these answer another node's probe
-	plainAt Mono // last sign of life from a time when the peer knew of no voters
+	observed
 
 	// What its last messages said.
 	stat            bus.Stat
@@ -76,13 +65,6 @@ type peer struct {
 	deafTo      uint64 // boot IDs up to this one are ignored until deafEnd, as promised in Older.Gone
 	deafEnd     Mono
 	olderSentAt Mono // when Older was last sent
-
-	// Failure detection.
-	suspect   bool // this node has not heard it for T
-	suspectAt Mono
-	probedAt  Mono
-	failed    bool
-	reports   []report // the electors that suspect it, sorted by ID
 
 	// Anti-entropy.
 	askedAt    Mono // last request for its table or voter configuration
@@ -158,16 +140,13 @@ func (t *membership) add(id bus.NodeID) *peer {
 	return p
 }
 
-// remove deletes p and the failure reports that it has made.
+// remove deletes p.
 func (t *membership) remove(p *peer) {
 	id := p.row.ID
 	i, _ := t.index(id)
 	t.toggleHash(id, p.hash)
 	t.nodes = append(t.nodes[:i], t.nodes[i+1:]...)
 	delete(t.byID, id)
-	for _, q := range t.nodes {
-		q.reports = slices.DeleteFunc(q.reports, func(r report) bool { return r.by == id })
-	}
 }
 
 // toggleHash adds the hash of a row or record to the table hash, or removes it if it was added before.
@@ -246,87 +225,12 @@ func (t *membership) expireBans() {
 	t.bans = slices.DeleteFunc(t.bans, func(b ban) bool { return b.until <= t.now })
 }
 
-// silent returns for how long p has not been heard.
-func (t *membership) silent(p *peer) Mono {
-	if p == t.me {
-		return 0
-	}
-	return t.now - max(p.heardAt, p.addedAt)
-}
-
-// responsive reports whether a request to the node is likely to be answered. A node whose data
-// path is loading or stuck is responsive: it still votes.
-func (t *membership) responsive(id bus.NodeID) bool {
-	p := t.find(id)
-	if p == nil || p == t.me {
-		return p != nil
-	}
-	last := max(p.ownAt, p.statAt)
-	return last > 0 && last >= p.closedAt && t.now-last <= t.t()/2
-}
-
-// mayAnswer is responsive, extended to healthy nodes outside this node's part of a partial mesh.
-func (t *membership) mayAnswer(id bus.NodeID) bool {
-	p := t.find(id)
-	return t.responsive(id) || p != nil && !p.pinging && !slices.Contains(t.chosen.voters, t.self) && !p.suspect && !p.failed
-}
-
-// inReach reports whether the node has been heard and is not suspected.
-func (t *membership) inReach(id bus.NodeID) bool {
-	p := t.find(id)
-	return p != nil && (p == t.me || !p.suspect && !p.failed && p.heardAt > 0)
-}
-
-func (t *membership) linkedWith(id bus.NodeID) bool {
-	p := t.find(id)
-	return p != nil && p.linked
-}
-
-// available reports whether a voter counts toward the quorum by which the cluster state is judged.
-func (t *membership) available(id bus.NodeID) bool {
-	p := t.find(id)
-	return p != nil && (!p.suspect && !p.failed || t.chosen.formed() && t.responsive(id))
-}
-
-// missingVoters lists the voters that are not available.
-func (t *membership) missingVoters() []bus.NodeID {
-	return slices.DeleteFunc(slices.Clone(t.chosen.voters), t.available)
-}
-
-// quorumResponsive reports whether the responsive voters form a quorum.
-func (t *membership) quorumResponsive() bool { return t.chosen.quorumOf(t.responsive) }
-
-// excuseUnleasedPrimary resets the timer after which this replica replaces a primary that has no lease, as long as the
-// replica cannot reach a quorum either. The primary then keeps its role when the voters return.
-func (t *membership) excuseUnleasedPrimary() {
-	if p := t.find(t.chosen.myPrimary()); p != nil && p.unleasedAt != 0 && !t.quorumResponsive() {
-		p.unleasedAt = t.now
-	}
-}
-
-// agrees reports whether p has recently shown the same rows, records, slot map and voters as this node has, with no
-// voter change pending. p then knows that this process is the node's newest, and ignores older ones.
-func (t *membership) agrees(p *peer) bool {
-	return p.heardAt != 0 && t.silent(p) <= t.t()/2 && p.table == t.hash && p.ver == t.chosen.voterVer && p.slotVer == t.chosen.slots.ver &&
-		p.stat.Flags&bus.StatNewSet == 0
-}
-
-// allAgree reports whether every other node agrees.
-func (t *membership) allAgree() bool {
-	return !slices.ContainsFunc(t.nodes, func(p *peer) bool { return p != t.me && !t.agrees(p) })
-}
-
 // incarnationOf returns p as a member of an in-sync set.
 func (t *membership) incarnationOf(p *peer) bus.Member {
 	if p == t.me {
 		return t.member()
 	}
 	return bus.NewMember(p.row.ID, p.statInc)
-}
-
-// reportsCopy reports whether p is reachable and its last Stat describes a copy of the shard.
-func (t *membership) reportsCopy(p *peer, shard bus.ShardID) bool {
-	return p.row.Shard == shard && (p == t.me || p.statAt >= p.bornAt && p.stat.Shard == shard && t.responsive(p.row.ID))
 }
 
 // primaryOf returns the primary of a shard: the node that its record names or, without a record, the node whose
@@ -352,8 +256,11 @@ func (t *membership) hasEndpoint() bool {
 	return slices.ContainsFunc(t.nodes, func(p *peer) bool { return p.row.Flags&bus.RowEndpoint != 0 })
 }
 
+// fullMesh reports whether each node pings all others.
+func (t *membership) fullMesh() bool { return len(t.nodes) <= t.cfg.MeshLimit }
+
 // largeMesh reports whether the cluster is a full mesh of enough nodes for traffic to matter.
-func (t *membership) largeMesh() bool { return t.fullMesh && len(t.nodes) > t.cfg.MeshLimit/4 }
+func (t *membership) largeMesh() bool { return t.fullMesh() && len(t.nodes) > t.cfg.MeshLimit/4 }
 
 // resendEvery is how often a request to the voters is repeated. In a large mesh, fast repeats from
 // every shard would keep overloaded voters from catching up.
@@ -362,77 +269,4 @@ func (t *membership) resendEvery() Mono {
 		return 3 * t.retryEvery()
 	}
 	return t.retryEvery()
-}
-
-// stillJoining reports whether p's silence is expected, because it was added to a large mesh moments ago.
-// Nodes added up to startedAt were loaded from the state file.
-func (t *membership) stillJoining(p *peer, startedAt Mono) bool {
-	return t.largeMesh() && p.heardAt == 0 && p.addedAt > startedAt && t.now-p.addedAt < joinTimeout
-}
-
-// chooseNeighbors selects the nodes to ping: all of them up to Config.MeshLimit, and a subset above it.
-// founder is true while this node would propose the first voter configuration.
-func (t *membership) chooseNeighbors(founder bool) {
-	t.fullMesh = len(t.nodes) <= t.cfg.MeshLimit
-	for _, p := range t.nodes {
-		p.pinging = t.fullMesh
-	}
-	if !t.fullMesh {
-		t.markPartialMesh(founder)
-	}
-	t.me.pinging = false
-	t.neighbors = t.neighbors[:0]
-	for _, p := range t.nodes {
-		if p.pinging {
-			t.neighbors = append(t.neighbors, p)
-		}
-	}
-}
-
-// markPartialMesh marks the voters, this node's shard, its four successors by ID, and one node for each power of two of
-// distance between IDs. That gives a diameter of log2 N, and joins change few connections.
-func (t *membership) markPartialMesh(founder bool) {
-	me, _ := t.index(t.self)
-	n := len(t.nodes)
-	for k := 1; k <= 4; k++ {
-		t.nodes[(me+k)%n].pinging = true
-	}
-	for bit := range bits.Len(uint(n)) {
-		target := t.self
-		target[bit/8] ^= 0x80 >> (bit % 8)
-		i, _ := t.index(target)
-		t.nodes[i%n].pinging = true
-	}
-	for _, v := range t.chosen.voters {
-		if p := t.find(v); p != nil {
-			p.pinging = true
-		}
-	}
-	claims, _ := bus.SetOf(t.me.row.Slots)
-	needsOwners := !t.chosen.formed() && (founder || claims.Has(0))
-	for _, p := range t.nodes {
-		if p.row.Shard == t.shard() || needsOwners && (len(p.row.Slots) > 0 || t.cfg.Seeded) {
-			p.pinging = true
-		}
-		p.pinging = p.pinging || !t.chosen.formed() && t.neededToForm(p)
-	}
-	// If none of these answers, their addresses may be outdated. A connected node can supply the new ones. A node that has not
-	// learned the voters yet, and suspects all of these, may know no address of theirs, so it tries every address that it has.
-	if !slices.ContainsFunc(t.nodes, func(p *peer) bool { return p.pinging && p != t.me && p.heardAt != 0 && !p.suspect }) {
-		stranded := !t.chosen.formed() && !slices.ContainsFunc(t.nodes, func(p *peer) bool { return p.pinging && p != t.me && !p.suspect })
-		for _, p := range t.nodes {
-			p.pinging = p.pinging || p.linked || stranded && p.row.IP != ""
-		}
-	}
-}
-
-// neededToForm reports whether this node must ping p while the cluster has no voters, whom every node would ping otherwise.
-//
-//   - A slot owner pings the owner of slot 0, which counts on it as a voter, and may not know its address.
-//   - A seeded node pings a node that it may have replaced. It would otherwise assume that node to be alive, and leave the slots to it.
-func (t *membership) neededToForm(p *peer) bool {
-	own, row := &t.me.row, &p.row
-	ownsFirstSlot := len(row.Slots) > 0 && row.Slots[0] == 0
-	sameHost := row.Host != "" && row.Host == own.Host || row.IP != "" && row.IP == own.IP
-	return ownsFirstSlot && len(own.Slots) > 0 || t.cfg.Seeded && sameHost && row.CPort == own.CPort
 }

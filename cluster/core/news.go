@@ -61,7 +61,7 @@ func (q *newsQueue) add(n news, origin bool) {
 		q.items = q.items[1:] // table comparison repairs the loss
 	}
 	q.items = append(q.items, n)
-	switch partial := !q.members.fullMesh; {
+	switch partial := !q.members.fullMesh(); {
 	case origin, partial && n.row.IsZero():
 		q.pushNow = true
 	case partial && q.pushAt == 0:
@@ -126,7 +126,7 @@ func (q *newsQueue) write(b *bus.Ping, x news) {
 			b.Recs = append(b.Recs, *r)
 		}
 	case !x.fail.IsZero():
-		if p := q.members.find(x.fail); p != nil && p.failed {
+		if p := q.members.find(x.fail); p != nil && p.failed() {
 			b.Fails = append(b.Fails, bus.FailNote{ID: x.fail, Ver: p.row.Ver, By: q.self, Count: uint16(len(p.reports))})
 		}
 	case !x.ban.IsZero():

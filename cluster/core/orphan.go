@@ -50,7 +50,7 @@ func (m *Machine) countReplicas() {
 		p.good = 0
 	}
 	for _, q := range m.members.nodes {
-		if !q.row.Primary.IsZero() && q.row.Ver != 0 && !q.failed && !q.suspect {
+		if !q.row.Primary.IsZero() && q.row.Ver != 0 && !q.marked() {
 			if p := m.members.find(q.row.Primary); p != nil {
 				p.good++
 			}
@@ -64,7 +64,7 @@ func (m *Machine) orphanTarget() *peer {
 	var orphan *peer
 	most := 0
 	for i, p := range m.members.nodes {
-		if m.owners.owned[i].count == 0 || p.failed || p.suspect {
+		if m.owners.owned[i].count == 0 || p.marked() {
 			continue
 		}
 		if p.good == 0 && orphan == nil && p.row.Flags&bus.RowMigrateTo != 0 {
@@ -76,7 +76,7 @@ func (m *Machine) orphanTarget() *peer {
 		return nil
 	}
 	for _, q := range m.members.nodes {
-		if q.row.Primary.IsZero() || q.failed || q.suspect {
+		if q.row.Primary.IsZero() || q.marked() {
 			continue
 		}
 		if p := m.members.find(q.row.Primary); p != nil && p.good == most {

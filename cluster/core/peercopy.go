@@ -22,6 +22,7 @@ func (c dataCopy) continues(id bus.ReplID) bool {
 type copyJudge struct {
 	*env
 	members *membership
+	live    *liveness // read only
 	chosen  *chosenState
 	data    *localData
 }
@@ -42,14 +43,14 @@ func (j *copyJudge) mayStand(p *peer, rec *bus.Rec) bool {
 // primaryReturned reports whether the primary of rec is running again as a new incarnation.
 func (j *copyJudge) primaryReturned(rec *bus.Rec) bool {
 	p := j.members.find(rec.Primary.ID)
-	return p != nil && j.members.incarnationOf(p).Inc > rec.Primary.Inc && j.members.responsive(p.row.ID) && !j.copyOf(p).is(bus.StatLoading)
+	return p != nil && j.members.incarnationOf(p).Inc > rec.Primary.Inc && j.live.responsive(p.row.ID) && !j.copyOf(p).is(bus.StatLoading)
 }
 
 // replicaAhead returns a replica that may be promoted and holds more than this primary's data files, or nil.
 func (j *copyJudge) replicaAhead(rec *bus.Rec) *peer {
 	own := &j.data.report
 	for _, q := range j.members.nodes {
-		if q == j.me || !j.members.reportsCopy(q, rec.Shard) || q.row.Flags&bus.RowNoFailover != 0 {
+		if q == j.me || !j.live.reportsCopy(q, rec.Shard) || q.row.Flags&bus.RowNoFailover != 0 {
 			continue
 		}
 		if at, files := q.stat.Position(), j.data.stat().Position(); !at.Marker.IsZero() && !files.Marker.IsZero() {

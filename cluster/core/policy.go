@@ -20,6 +20,7 @@ const absentVoteTimeouts = 10
 type voterPlanner struct {
 	*env
 	members    *membership  // read only
+	live       *liveness    // read only
 	chosen     *chosenState // read only
 	owners     *slotOwners
 	voter      *voterState     // read only
@@ -43,7 +44,7 @@ type voterPlan struct {
 // A primary votes for as long as it owns slots.
 func (pl *voterPlanner) votingShards() (shards []votingShard, witnesses []nominee) {
 	nominate := func(p *peer) nominee {
-		return nominee{id: p.row.ID, zone: p.row.Zone, host: cmp.Or(p.row.IP, p.seenIP), failed: p.failed, incumbent: slices.Contains(pl.chosen.voters, p.row.ID)}
+		return nominee{id: p.row.ID, zone: p.row.Zone, host: cmp.Or(p.row.IP, p.seenIP), failed: p.failed(), incumbent: slices.Contains(pl.chosen.voters, p.row.ID)}
 	}
 	index := map[bus.ShardID]int{}
 	for _, shard := range pl.chosen.slots.owners() {
@@ -113,7 +114,7 @@ func (pl *voterPlanner) plannedVoters() voterConfig {
 
 func (pl *voterPlanner) computePlan() (c voterConfig, absent *peer) {
 	shards, witnesses := pl.votingShards()
-	lost := func(id bus.NodeID) bool { p := pl.members.find(id); return p == nil || p.failed || p.leaving() }
+	lost := func(id bus.NodeID) bool { p := pl.members.find(id); return p == nil || p.failed() || p.leaving() }
 	switch {
 	case len(shards) == 0, pl.chosen.slots.ver == 0:
 		return pl.chosen.voterConfig, nil
@@ -135,7 +136,7 @@ func (pl *voterPlanner) computePlan() (c voterConfig, absent *peer) {
 func (pl *voterPlanner) absentVoter(primary *peer) *peer {
 	for _, id := range pl.chosen.voters {
 		p := pl.members.find(id)
-		if p != nil && p != primary && (p.failed || p.leaving()) && pl.expectedBack(p) &&
+		if p != nil && p != primary && (p.failed() || p.leaving()) && pl.expectedBack(p) &&
 			(p.row.Shard == primary.row.Shard || p.row.Flags&bus.RowWitness != 0) {
 			return p
 		}
@@ -144,7 +145,7 @@ func (pl *voterPlanner) absentVoter(primary *peer) *peer {
 }
 
 func (pl *voterPlanner) expectedBack(p *peer) bool {
-	return pl.members.silent(p) < absentVoteTimeouts*pl.t() && (p != pl.me || !pl.mustGiveUpVote())
+	return pl.live.silent(p) < absentVoteTimeouts*pl.t() && (p != pl.me || !pl.mustGiveUpVote())
 }
 
 // votersSettled reports whether the configuration in force matches the topology.
@@ -172,7 +173,7 @@ func (pl *voterPlanner) orderedVoters(ids []bus.NodeID) voterConfig {
 // coordinatorRank is the number of responsive voters of config that precede this node.
 func (c *changer) coordinatorRank(config voterConfig) (rank Mono) {
 	for _, id := range config.voters {
-		rank += Mono(b2i(id.Less(c.self) && c.members.responsive(id)))
+		rank += Mono(b2i(id.Less(c.self) && c.live.responsive(id)))
 	}
 	return rank
 }
@@ -204,9 +205,9 @@ func (c *changer) considerChange() {
 	// node that has installed it.
 	if v.frozen && (v.ver == c.chosen.voterVer || v.ver+1 == c.chosen.voterVer && slices.Contains(c.chosen.voters, c.self)) {
 		timeout := backoff(clamp(c.t()/4, 50*Millisecond, Second), max(v.ballots-1, 0))
-		if c.now-v.frozenAt > timeout+c.coordinatorRank(v.config)*timeout/2 && v.config.quorumOf(c.members.responsive) {
+		if c.now-v.frozenAt > timeout+c.coordinatorRank(v.config)*timeout/2 && v.config.quorumOf(c.live.responsive) {
 			next := c.plan.plannedVoters() // otherwise another change would follow, and might stall too
-			if !next.quorumOf(c.members.mayAnswer) {
+			if !next.quorumOf(c.live.mayAnswer) {
 				next = v.config
 			}
 			c.beginChange(v.ver, v.config, next, "completing a stalled change")
@@ -221,7 +222,7 @@ func (c *changer) considerChange() {
 	if c.dueSince == 0 {
 		c.dueSince = c.now
 	}
-	if c.now-c.dueSince >= delay && c.members.quorumResponsive() && next.quorumOf(c.members.mayAnswer) {
+	if c.now-c.dueSince >= delay && c.live.quorumResponsive() && next.quorumOf(c.live.mayAnswer) {
 		c.dueSince = 0
 		c.beginChange(c.chosen.voterVer, c.chosen.voterConfig, next, why)
 	}

@@ -99,7 +99,7 @@ func (m *Machine) answerProbe(p *peer, msg *bus.Msg, ask *bus.Older) {
 	case msg.Boot == p.boot || ask.Life == 0 && msg.Site == p.site || heard == 0 && ask.Life == 0:
 		b.Gone = true
 	case ask.Life != 0: // the asker has been refused before
-		b.Gone = m.members.silent(p) > m.t() && !m.members.responsive(p.row.ID)
+		b.Gone = m.live.silent(p) > m.t() && !m.live.responsive(p.row.ID)
 		if b.Gone {
 			p.deafTo, p.deafEnd = b.Life, m.now+m.t()
 		}

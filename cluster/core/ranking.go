@@ -58,7 +58,7 @@ func (s *surveyor) possibleNewcomer(rec *bus.Rec) *rankedCopy {
 	for _, p := range s.members.nodes {
 		ownsSlots := s.chosen.ownsSlots(p.row.Shard) && !s.chosen.replicaNode(p)
 		couldReplicate := !ownsSlots && p.row.Flags&bus.RowWitness == 0
-		unheard := p.pinging && p.statAt == 0 && !p.failed
+		unheard := p.pinging && p.statAt == 0 && !p.failed()
 		if p.row.Shard != s.shard() && couldReplicate && (unheard || p.stat.Shard == s.shard()) {
 			return &rankedCopy{member: s.members.incarnationOf(p), empty: true}
 		}
@@ -79,7 +79,7 @@ func (s *surveyor) lastKnown(p *peer, since uint64) (bus.Copy, evidence) {
 	id := p.row.ID
 	last := bus.Copy{Member: s.members.incarnationOf(p), Stat: s.copies.copyOf(p).stat}
 	a, answered := s.answer(id, since)
-	switch reachable := s.members.reportsCopy(p, s.shard()); {
+	switch reachable := s.live.reportsCopy(p, s.shard()); {
 	case p == s.me, reachable && since == 0:
 		return last, reported
 	case reachable && answered && a.copy.Member == last.Member:
@@ -102,7 +102,7 @@ func (s *surveyor) describe(p *peer, rec *bus.Rec, known bus.Copy, how evidence,
 	c := &rankedCopy{member: known.Member, empty: true, evidence: how}
 	c.binding = async && known.Member == rec.Primary && data.is(bus.StatResumed) && s.rules.bindsCleanStop()
 	if how == unknown {
-		c.mayReturn = min(s.members.silent(p), s.now-s.quorumSince) < s.waitLimit(p, last)
+		c.mayReturn = min(s.live.silent(p), s.now-s.quorumSince) < s.waitLimit(p, last)
 		if c.binding {
 			c.position = known.Stat.Position()
 		}

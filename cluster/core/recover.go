@@ -18,7 +18,7 @@ import (
 func (m *Machine) quorumLost() bool {
 	return m.slots.ver > 0 && m.formed() && !m.quorumOf(func(id bus.NodeID) bool {
 		p := m.members.find(id)
-		return p != nil && (m.members.silent(p) <= m.t() || m.members.responsive(id))
+		return p != nil && (m.live.silent(p) <= m.t() || m.live.responsive(id))
 	})
 }
 
@@ -27,7 +27,7 @@ func (m *Machine) recoverQuorum() (refusal string) {
 	switch {
 	case !m.formed():
 		return "ERR the cluster has no voters yet"
-	case m.members.quorumResponsive():
+	case m.live.quorumResponsive():
 		return "ERR a quorum of the voters is reachable"
 	case !m.quorumLost():
 		return fmt.Sprintf("TRYAGAIN The missing voters have been unreachable for less than %d ms", m.t()/Millisecond)
@@ -44,7 +44,7 @@ func (m *Machine) tickForgotten() {
 		return
 	}
 	shards, _ := m.plan.votingShards()
-	alive := slices.DeleteFunc(primariesOf(shards), func(id bus.NodeID) bool { return !m.members.mayAnswer(id) })
+	alive := slices.DeleteFunc(primariesOf(shards), func(id bus.NodeID) bool { return !m.live.mayAnswer(id) })
 	if 2*len(alive) > len(shards) && alive[0] == m.self {
 		m.beginEra("CLUSTER FORGET")
 	}
@@ -61,7 +61,7 @@ func (m *Machine) noteForgotten(p *peer) {
 // quorumRefusal explains a missing quorum and the next step, or returns "".
 func (m *Machine) quorumRefusal() string {
 	c := m.owners.electorate()
-	have, need := c.tally(func(i int) bool { return m.members.available(c.voters[i]) })
+	have, need := c.tally(func(i int) bool { return m.live.available(c.voters[i]) })
 	if have >= need {
 		return ""
 	}
@@ -69,7 +69,7 @@ func (m *Machine) quorumRefusal() string {
 		return fmt.Sprintf("%d voting nodes reachable, %d needed", have, need)
 	}
 	var names []string
-	for _, id := range m.members.missingVoters() {
+	for _, id := range m.live.missingVoters() {
 		where := "forgotten"
 		if p := m.members.find(id); p != nil {
 			where = fmt.Sprintf("%s:%d", topology.Word(p.row.IP), p.row.Port)
@@ -91,7 +91,7 @@ func (m *Machine) abandonedShards() (out []bus.ShardID) {
 		return nil
 	}
 	for _, shard := range m.slots.shards {
-		live := func(p *peer) bool { return p.row.Shard == shard && !p.suspect && !p.failed }
+		live := func(p *peer) bool { return p.row.Shard == shard && !p.marked() }
 		if m.members.primaryOf(shard) == nil && !slices.ContainsFunc(m.members.nodes, live) {
 			out = append(out, shard)
 		}

@@ -11,6 +11,7 @@ import (
 type reporter struct {
 	*env
 	members *membership // read only
+	live    *liveness   // read only
 	voter   *voter      // read only
 	out     *output
 
@@ -44,7 +45,7 @@ func (r *reporter) sampled(stat bus.Stat) {
 
 func (r *reporter) answer(to bus.NodeID, survey bus.Survey, stat bus.Stat) {
 	v := r.voter
-	report := &bus.Report{Survey: survey, Isolated: !r.members.quorumResponsive(), Voter: v.isMember() && v.ver == v.chosen.voterVer}
+	report := &bus.Report{Survey: survey, Isolated: !r.live.quorumResponsive(), Voter: v.isMember() && v.ver == v.chosen.voterVer}
 	var renewedAt Mono
 	if reg := v.findRegister(survey.Shard); reg != nil {
 		report.Rec, report.Leased = reg.Rec, v.leaseLeft(reg) > 0 || v.quarantineLeft(reg) > 0
@@ -62,9 +63,9 @@ func (r *reporter) answer(to bus.NodeID, survey bus.Survey, stat bus.Stat) {
 			continue
 		}
 		ping.Rows = append(ping.Rows, p.row)
-		if r.members.reportsCopy(p, survey.Shard) {
+		if r.live.reportsCopy(p, survey.Shard) {
 			report.Copies = append(report.Copies, bus.Copy{Member: r.members.incarnationOf(p), Stat: p.stat})
-		} else if absent := renewedAt - max(p.heardAt, p.statAt, p.addedAt); p.failed && renewedAt != 0 && absent > 0 {
+		} else if absent := renewedAt - max(p.heardAt, p.statAt, p.addedAt); p.failed() && renewedAt != 0 && absent > 0 {
 			report.Absences = append(report.Absences, bus.Absence{ID: p.row.ID, Duration: int64(absent)})
 		}
 	}

@@ -30,7 +30,7 @@ func (j *copyJudge) restorePathOver(rec *bus.Rec) restorePath {
 		if slices.ContainsFunc(j.members.nodes, func(q *peer) bool { return q != j.me && q.row.Shard == rec.Shard }) {
 			return restoreRefused // its replicas may hold its writes
 		}
-	case !j.members.reportsCopy(p, rec.Shard) || p.stat.Flags&bus.StatLoading != 0:
+	case !j.live.reportsCopy(p, rec.Shard) || p.stat.Flags&bus.StatLoading != 0:
 		if !j.stoppedUnchanged(p, j.data.restoredFrom) {
 			return restoreUndecided
 		}
@@ -47,8 +47,8 @@ func unchangedAfter(unchanged, epoch uint64) bool { return unchanged != 0 && unc
 // stoppedUnchanged reports whether the primary p has shut down without the shard having accepted a
 // write after epoch. The row of p counts only once this node has caught up with the gossip.
 func (j *copyJudge) stoppedUnchanged(p *peer, epoch uint64) bool {
-	return unchangedAfter(p.row.Unchanged, epoch) && j.members.silent(p) >= j.t() &&
-		j.chosen.quorumOf(func(id bus.NodeID) bool { q := j.members.find(id); return q == j.me || q != nil && j.members.agrees(q) })
+	return unchangedAfter(p.row.Unchanged, epoch) && j.live.silent(p) >= j.t() &&
+		j.chosen.quorumOf(func(id bus.NodeID) bool { q := j.members.find(id); return q == j.me || q != nil && j.live.agrees(q) })
 }
 
 // restoreStep asks the successor for a handover, and ends a restore that has succeeded or cannot succeed.

@@ -303,8 +303,8 @@ func (r rules) inheritsRegisters() bool { return !r.omits(RuleInheritRegisters) 
 func (r rules) inheritsLeases() bool { return !r.omits(RuleInheritLeases) }
 
 // mayRebuildVoter: a voter rebuilds lost state from gossip only when every known node agrees with it.
-func (r rules) mayRebuildVoter(members *membership) bool {
-	return members.allAgree() || r.omits(RuleRebuildAgreement)
+func (r rules) mayRebuildVoter(live *liveness) bool {
+	return live.allAgree() || r.omits(RuleRebuildAgreement)
 }
 
 // proposalToKeep: a node that proposes the first voter configuration must complete an earlier proposal if that may have
@@ -338,11 +338,11 @@ func (r rules) keepsOut(members *membership, id bus.NodeID) bool {
 func (r rules) sharesBootIDs() bool { return !r.omits(RuleNewestBoot) }
 
 // currentBootID: a node ignores the processes of p below the newest that it has heard of from any source.
-func (r rules) currentBootID(members *membership, p *peer) uint64 {
+func (r rules) currentBootID(live *liveness, p *peer) uint64 {
 	switch {
 	case r.sharesBootIDs():
 		return p.newest()
-	case members.silent(p) > members.t():
+	case live.silent(p) > live.t():
 		return 0
 	}
 	return p.boot

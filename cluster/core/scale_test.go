@@ -21,10 +21,10 @@ func TestFailureIsToldToWhoStarts(t *testing.T) {
 	dead.kill()
 	n.run(5 * Second)
 	for _, x := range n.nodes[1:] {
-		require.True(t, x.m.members.find(dead.id).failed)
+		require.True(t, x.m.members.find(dead.id).failed())
 		x.kill()
 		x.start(true)
-		n.until(5*Second, "it knows", func() bool { return x.m.members.find(dead.id).failed })
+		n.until(5*Second, "it knows", func() bool { return x.m.members.find(dead.id).failed() })
 	}
 }
 

@@ -66,7 +66,7 @@ func (f *former) permitFounding(seeds []bus.NodeID) {
 // banTimeOf returns how long CLUSTER FORGET keeps p out. Seeded nodes forget a failed node without an address by themselves, although it
 // may only be cut off. Its next MEET lifts the ban at the seed alone, so the ban lasts just long enough to reach all members.
 func (m *Machine) banTimeOf(p *peer) Mono {
-	neverJoined := m.cfg.Seeded && p.failed && p.row.IP == "" && p.seenIP == "" && p.row.Host == ""
+	neverJoined := m.cfg.Seeded && p.failed() && p.row.IP == "" && p.seenIP == "" && p.row.Host == ""
 	if neverJoined {
 		return min(m.cfg.BanTime, max(m.t(), briefBan))
 	}

@@ -282,6 +282,7 @@ const (
 type slotProposer struct {
 	*env
 	members *membership  // read only
+	live    *liveness    // read only
 	chosen  *chosenState // read only
 	voter   *voter       // read only, except for slotMapResolved
 	leader  *leader      // read only; slots leave the shard only under its lease
@@ -427,7 +428,7 @@ func (sp *slotProposer) tick() {
 		switch {
 		case sp.holdsBallot():
 			sp.proposeNext()
-		case holder != nil && holder.linked && !holder.suspect && !holder.failed:
+		case holder != nil && holder.linked && !holder.marked():
 			// In a transaction all is to be decided within T/5 (agent): on a busy machine there must be time left for two rounds.
 			sp.phase, sp.retryAt, sp.tok = slotAsking, sp.now+clamp(sp.t()/50, 10*Millisecond, 100*Millisecond), sp.rng.next()
 			sp.out.send(sp.by, &bus.SlotTurn{Ask: true, Tok: sp.tok})
@@ -441,7 +442,7 @@ func (sp *slotProposer) tick() {
 	case sp.phase == slotAccepting && sp.deposed() && sp.gives():
 		sp.slotRetry("this node has lost its lease") // in the queue they become void
 	case sp.phase != slotIdle && sp.now-sp.begun > backoff(sp.t(), sp.timeouts):
-		sp.timeouts += b2i(sp.members.quorumResponsive())
+		sp.timeouts += b2i(sp.live.quorumResponsive())
 		sp.slotRetry("a quorum of voters did not reply")
 	case sp.phase != slotIdle && sp.now-sp.at >= sp.retryEvery():
 		sp.at = sp.now
@@ -648,7 +649,7 @@ func (sp *slotProposer) voterGone() bool {
 		if sp.voter.slotPrepareAt > heard { // another is at it, or was: on a slow disk it takes its time
 			wait = min(wait+sp.t()/4, sp.t()*9/10)
 		}
-		if sp.members.silent(p) > wait && sp.settled <= heard {
+		if sp.live.silent(p) > wait && sp.settled <= heard {
 			return true
 		}
 	}
@@ -674,7 +675,7 @@ func (sp *slotProposer) mapAnnounced(p *peer) {
 		sp.retryAt = sp.now + sp.rng.upTo(limit)
 	}
 	sp.by = bus.NodeID{}
-	if sp.members.fullMesh { // else p may only be passing it on
+	if sp.members.fullMesh() { // else p may only be passing it on
 		sp.by = p.row.ID
 	}
 }
@@ -690,7 +691,7 @@ func (m *Machine) tellSlots(next *slotMap) {
 	}
 	// A majority of the voters has it on disk: when all lose power they read it back (voter.slotMapInDoubt).
 	m.learnSlots(*next)
-	for _, p := range m.members.neighbors {
+	for _, p := range m.live.neighbors {
 		m.send(p.row.ID, b)
 	}
 }
@@ -721,8 +722,8 @@ func (m *Machine) onSlotMap(p *peer, b *bus.SlotMap) {
 	}
 	m.prop.mapAnnounced(p)
 	m.learnSlots(next)
-	if !m.members.fullMesh {
-		for _, q := range m.members.neighbors {
+	if !m.members.fullMesh() {
+		for _, q := range m.live.neighbors {
 			if q != p {
 				m.send(q.row.ID, b)
 			}

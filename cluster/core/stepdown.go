@@ -31,6 +31,7 @@ const (
 type stepDown struct {
 	*env
 	members *membership  // read only
+	live    *liveness    // read only
 	chosen  *chosenState // read only
 	data    *localData   // read only
 	copies  *copyJudge   // read only
@@ -152,7 +153,7 @@ func (s *stepDown) step() {
 // electableReplicas lists the fit replicas if the primary cannot rely on a handover, and the other voters can hold an election.
 func (s *stepDown) electableReplicas(cause leaveCause) []*peer {
 	works := func(id bus.NodeID) bool {
-		return id != s.self && s.members.responsive(id) && s.members.find(id).stat.Flags&bus.StatSlowDisk == 0
+		return id != s.self && s.live.responsive(id) && s.members.find(id).stat.Flags&bus.StatSlowDisk == 0
 	}
 	if cause&(causeExit|causeHungSave) == 0 || !s.chosen.quorumOf(works) {
 		return nil

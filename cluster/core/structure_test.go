@@ -82,6 +82,27 @@ func TestOnlyMethodsAndConstructorsNameTheMachine(t *testing.T) {
 	require.ElementsMatch(t, []string{"type Machine", "New", "newMachine"}, users)
 }
 
+func TestOnlyLivenessChangesWhatWasObservedOfAPeer(t *testing.T) {
+	fields := reflect.TypeFor[observed]()
+	writers := map[string]bool{}
+	for name, file := range parseSources(t) {
+		for node := range ast.Preorder(file) {
+			assignment, ok := node.(*ast.AssignStmt)
+			if !ok {
+				continue
+			}
+			for _, target := range assignment.Lhs {
+				if field, ok := target.(*ast.SelectorExpr); ok {
+					if _, isObserved := fields.FieldByName(field.Sel.Name); isObserved {
+						writers[name] = true
+					}
+				}
+			}
+		}
+	}
+	require.Equal(t, map[string]bool{"liveness.go": true, "detector.go": true, "neighbors.go": true}, writers)
+}
+
 // parseSources returns the package's files by name, without the tests.
 func parseSources(t *testing.T) map[string]*ast.File {
 	names, err := filepath.Glob("*.go")

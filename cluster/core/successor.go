@@ -25,7 +25,7 @@ func (s *stepDown) shardPeers() []*peer {
 func (s *stepDown) replicaPrecedesBus() bool {
 	reached := 0
 	for _, p := range s.shardPeers() {
-		reached += b2i(s.members.responsive(p.row.ID))
+		reached += b2i(s.live.responsive(p.row.ID))
 	}
 	return s.data.report.Attached > reached
 }
@@ -38,13 +38,13 @@ const (
 
 // successorObstacle returns why the replica p is not fit to take over, or "". passes is true if the obstacle may end by itself.
 func (s *stepDown) successorObstacle(p *peer, rec *bus.Rec) (why string, passes bool) {
-	justConnected := p.linked && !p.suspect && (p.statAt <= p.closedAt || p.row.Life < p.boot)
+	justConnected := p.linked && !p.marked() && (p.statAt <= p.closedAt || p.row.Life < p.boot)
 	switch data := s.copies.copyOf(p); {
 	case p.row.Flags&bus.RowNoFailover != 0:
 		return "the replica has cluster-replica-no-failover set", false
-	case !justConnected && !s.members.responsive(p.row.ID):
+	case !justConnected && !s.live.responsive(p.row.ID):
 		return "the replica is unreachable", s.replicaPrecedesBus()
-	case justConnected, !s.members.reportsCopy(p, rec.Shard):
+	case justConnected, !s.live.reportsCopy(p, rec.Shard):
 		return "the replica has not reported its state yet", true
 	case p.leaving():
 		return "the replica is shutting down", false

@@ -12,6 +12,7 @@ import (
 type surveyor struct {
 	*env
 	members *membership  // read only
+	live    *liveness    // read only
 	chosen  *chosenState // read only
 	copies  *copyJudge
 	out     *output
@@ -44,7 +45,7 @@ type surveyAnswer struct {
 // tick keeps quorumSince. A node that is cut off or paused cannot tell whether others are silent.
 func (s *surveyor) tick() {
 	s.quorumSince = max(s.quorumSince, s.wokenAt, s.listeningSince)
-	if !s.members.quorumResponsive() {
+	if !s.live.quorumResponsive() {
 		s.quorumSince = s.now
 	}
 }
@@ -160,7 +161,7 @@ func (s *surveyor) leaseOver() bool {
 func (s *surveyor) shardAnswered(since uint64) bool {
 	return !slices.ContainsFunc(s.members.nodes, func(p *peer) bool {
 		_, answered := s.answer(p.row.ID, since)
-		return !answered && p.row.Shard == s.shard() && s.members.responsive(p.row.ID) && p.exit() == nil
+		return !answered && p.row.Shard == s.shard() && s.live.responsive(p.row.ID) && p.exit() == nil
 	})
 }
 
@@ -174,13 +175,13 @@ type lastRenewal struct {
 	floor      bus.Position // after its last write
 	empty      bool
 	slotsMoved bool          // since then
-	reports    []*bus.Report // of the voters that remember it
+	remembered []*bus.Report // of the voters that remember it
 }
 
 // servedWithout returns how long a node had been silent at the last renewal. It takes the shortest time that a voter
 // reports.
 func (l lastRenewal) servedWithout(id bus.NodeID) (shortest Mono) {
-	for _, r := range l.reports {
+	for _, r := range l.remembered {
 		i := slices.IndexFunc(r.Absences, func(a bus.Absence) bool { return a.ID == id })
 		if i < 0 {
 			return 0
@@ -204,7 +205,7 @@ func (s *surveyor) lastRenewal(rec *bus.Rec, since uint64) lastRenewal {
 		if !knows(i) {
 			continue
 		}
-		last.reports = append(last.reports, r)
+		last.remembered = append(last.remembered, r)
 		last.empty = last.empty && r.Empty
 		if r.Floor.Compare(last.floor) > 0 {
 			last.floor = r.Floor

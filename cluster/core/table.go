@@ -81,8 +81,8 @@ func (m *Machine) learn(row *bus.Row, origin bool) {
 		return
 	}
 	reborn := p.row.Life != 0 && row.Life > p.row.Life
-	if p.failed {
-		m.detector.markAlive(p, "it refuted the failure report")
+	if p.failed() {
+		m.live.markAlive(p, "it refuted the failure report")
 	}
 	if p.row.Ver != 0 && (p.row.IP != row.IP || p.row.Port != row.Port || p.row.CPort != row.CPort || p.row.Host != row.Host) {
 		m.event(EvNodeAddress, row.ID, 0, "address changed from %s:%d to %s:%d", p.row.IP, p.row.Port, row.IP, row.Port)
@@ -141,6 +141,7 @@ func (m *Machine) remove(id bus.NodeID, left Mono) {
 		m.noteForgotten(p)
 	}
 	m.members.remove(p)
+	m.live.nodeRemoved(id)
 	m.save("node." + id.String())
 	m.event(EvNodeRemoved, id, 0, "%d nodes known", len(m.members.nodes))
 	m.form.nodeRemoved(id)
@@ -368,7 +369,6 @@ func (m *Machine) admit(row *bus.Row, msg *bus.Msg, addr string) {
 		return
 	}
 	m.save("node." + row.ID.String())
-	p.linked = true
 	m.heard(p, msg, addr)
 	if p.row.IP == "" && addr != "" {
 		p.seenIP = addr
@@ -433,9 +433,9 @@ func (m *Machine) peerList() []Peer {
 	if m.dormant() && !m.newer.asking {
 		return []Peer{}
 	}
-	m.members.chooseNeighbors(m.form.founds)
-	out := make([]Peer, 0, len(m.members.neighbors)+len(m.meets))
-	for _, p := range m.members.neighbors {
+	m.live.chooseNeighbors(m.form.founds)
+	out := make([]Peer, 0, len(m.live.neighbors)+len(m.meets))
+	for _, p := range m.live.neighbors {
 		ip := p.row.IP
 		if ip == "" {
 			ip = p.seenIP
@@ -463,14 +463,11 @@ func (m *Machine) onLink(id bus.NodeID, addr string, up bool) {
 		}
 		return
 	}
-	if !up {
-		p.closedAt = m.now
-	}
 	if p.linked != up {
-		p.linked = up
 		m.viewStale = true
 		m.viewDirty = m.viewDirty || p.leaving() || m.replaced(p)
 	}
+	m.live.linkChanged(p, up)
 	if up {
 		if addr != "" {
 			p.seenIP = addr

@@ -15,9 +15,9 @@ func (m *Machine) pingDue(p *peer) bool {
 	every, last := m.pingEvery(), p.statAt
 	switch {
 	case m.now-max(last, p.sentAt) < every:
-	case !m.members.fullMesh:
+	case !m.members.fullMesh():
 		every = clamp(m.t()/4, 20*Millisecond, 4*Second)
-	case m.members.stillJoining(p, m.voter.startedAt):
+	case m.live.stillJoining(p, m.voter.startedAt):
 		every = m.t()
 	case m.members.largeMesh() && p.row.Shard != m.me.row.Shard && p.heardAt != 0 && !p.unserving() && (p.table == m.members.hash || m.now-m.comparedAt < every):
 		every = m.t() / 3

@@ -10,7 +10,7 @@ import (
 func requireNoSuspicion(t *testing.T) func(*tnode) {
 	return func(x *tnode) {
 		for _, p := range x.m.members.nodes {
-			require.False(t, p.suspect)
+			require.False(t, p.marked())
 		}
 	}
 }

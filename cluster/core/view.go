@@ -19,8 +19,8 @@ func (m *Machine) publish() {
 		CurrentEpoch: m.epoch, VoterVer: m.voterVer, Voters: m.voters, SlotVer: m.slots.ver,
 		Rec: *m.rec(m.me.row.Shard), Sent: m.sent, Received: m.received}
 	v.Refusals = append(v.Refusals, m.refusals...)
-	v.Protocol, v.MissingVoters, v.VotersSettled = m.protocol(), m.members.missingVoters(), m.plan.votersSettled()
-	v.HasQuorum = m.owners.electorate().quorumOf(m.members.available)
+	v.Protocol, v.MissingVoters, v.VotersSettled = m.protocol(), m.live.missingVoters(), m.plan.votersSettled()
+	v.HasQuorum = m.owners.electorate().quorumOf(m.live.available)
 	for i := range m.voters {
 		v.VoterWeights = append(v.VoterWeights, m.weight(i))
 	}
@@ -114,7 +114,7 @@ func (m *Machine) viewNode(p *peer, own owned) topology.Node {
 	r := &p.row
 	n := topology.Node{ID: r.ID, Shard: r.Shard, IP: r.IP, Host: r.Host, Name: r.Name, Zone: r.Zone, Port: r.Port, TLSPort: r.TLSPort, CPort: r.CPort,
 		Myself: p == m.me, NoFail: r.Flags&bus.RowNoFailover != 0, Witness: r.Flags&bus.RowWitness != 0,
-		Voter: slices.Contains(m.voters, r.ID), Linked: p.linked || p == m.me || !p.pinging && !p.suspect && !p.failed,
+		Voter: slices.Contains(m.voters, r.ID), Linked: p.linked || p == m.me || !p.pinging && !p.marked(),
 		PingMs: p.pingMs, PongMs: p.pongMs, HeardMs: int64(p.pongAt / Millisecond), Epoch: r.Epoch, Offset: p.stat.Offset,
 		Loading: p.stat.Flags&bus.StatLoading != 0, Suspects: len(p.reports), Ranges: own.ranges, SlotCount: own.count}
 	if r.Client != nil {
@@ -130,9 +130,9 @@ func (m *Machine) viewNode(p *peer, own owned) topology.Node {
 		n.NoAddr = true
 	}
 	switch {
-	case p.failed, !n.Linked && (p.leaving() || m.replaced(p)):
+	case p.failed(), !n.Linked && (p.leaving() || m.replaced(p)):
 		n.Health = topology.Failed
-	case p.suspect:
+	case p.marked():
 		n.Health = topology.Suspect
 	}
 	if m.replicaNode(p) {

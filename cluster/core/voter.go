@@ -13,6 +13,7 @@ import (
 type voter struct {
 	*env
 	members *membership  // read only
+	live    *liveness    // read only
 	chosen  *chosenState // read only
 	out     *output
 
@@ -423,9 +424,9 @@ func (v *voter) boundResignation() {
 
 func (v *voter) otherProcessExcluded() bool {
 	if len(without(v.chosen.voters, v.self)) == 0 {
-		return v.members.allAgree()
+		return v.live.allAgree()
 	}
-	return v.chosen.excludes(v.self, func(id bus.NodeID) bool { p := v.members.find(id); return p != nil && v.members.agrees(p) })
+	return v.chosen.excludes(v.self, func(id bus.NodeID) bool { p := v.members.find(id); return p != nil && v.live.agrees(p) })
 }
 
 // rebuild recreates lost state from the chosen values, if too few other voters have kept theirs to form a quorum. Lost promises
@@ -437,7 +438,7 @@ func (v *voter) rebuild() {
 		p := v.members.find(id)
 		return p != nil && p != v.me && p.stat.Flags&bus.StatForgot == 0
 	}
-	if c.quorumOf(keptState) || !v.rules.mayRebuildVoter(v.members) {
+	if c.quorumOf(keptState) || !v.rules.mayRebuildVoter(v.live) {
 		return
 	}
 	v.clear()

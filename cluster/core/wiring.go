@@ -13,32 +13,32 @@ import (
 func newMachine(cfg Config, now Mono) *Machine {
 	m := &Machine{codec: bus.NewCodec()}
 	m.env = env{cfg: cfg, rules: rules{cfg.Omit}, rng: rng{cfg.Seed}, now: now}
-	e, members, chosen, out := &m.env, &m.members, &m.chosenState, &m.output
+	e, members, live, chosen, out := &m.env, &m.members, &m.live, &m.chosenState, &m.output
 
 	m.chosenState = chosenState{env: e}
 	m.members = membership{env: e, chosen: chosen}
 	m.owners = slotOwners{members: members, chosen: chosen}
 	m.output = output{env: e, members: members, chosen: chosen, dirty: map[string]bool{}}
 	m.news = newsQueue{env: e, members: members, chosen: chosen}
-	m.detector = failureDetector{env: e, members: members, owners: &m.owners, news: &m.news, out: out}
+	m.live = liveness{env: e, members: members, chosen: chosen, owners: &m.owners, news: &m.news, out: out}
 	m.marks = migrationMarks{env: e, members: members, chosen: chosen, owners: &m.owners, out: out}
-	m.data = localData{env: e, members: members, chosen: chosen, out: out}
-	m.copies = copyJudge{env: e, members: members, chosen: chosen, data: &m.data}
-	m.voter = voter{env: e, members: members, chosen: chosen, out: out}
-	m.leader = leader{env: e, members: members, chosen: chosen, owners: &m.owners, data: &m.data, copies: &m.copies, marks: &m.marks, out: out,
+	m.data = localData{env: e, members: members, live: live, chosen: chosen, out: out}
+	m.copies = copyJudge{env: e, members: members, live: live, chosen: chosen, data: &m.data}
+	m.voter = voter{env: e, members: members, live: live, chosen: chosen, out: out}
+	m.leader = leader{env: e, members: members, live: live, chosen: chosen, owners: &m.owners, data: &m.data, copies: &m.copies, marks: &m.marks, out: out,
 		pause:  &m.stepDown.pause,
 		status: nodeStatus{data: &m.data, saves: &m.saves, voter: &m.voter.voterState, change: &m.change.changeState},
-		survey: surveyor{env: e, members: members, chosen: chosen, copies: &m.copies, out: out},
+		survey: surveyor{env: e, members: members, live: live, chosen: chosen, copies: &m.copies, out: out},
 		notice: waitNotice{env: e, members: members, out: out}}
-	m.reporter = reporter{env: e, members: members, voter: &m.voter, out: out}
-	m.prop = slotProposer{env: e, members: members, chosen: chosen, voter: &m.voter, leader: &m.leader, out: out}
+	m.reporter = reporter{env: e, members: members, live: live, voter: &m.voter, out: out}
+	m.prop = slotProposer{env: e, members: members, live: live, chosen: chosen, voter: &m.voter, leader: &m.leader, out: out}
 	m.assigner = slotAssigner{env: e, owners: &m.owners, prop: &m.prop, out: out}
 	m.redirects = redirector{env: e, members: members, chosen: chosen, marks: &m.marks, prop: &m.prop, out: out}
-	m.form = former{env: e, members: members, chosen: chosen, owners: &m.owners, data: &m.data, out: out}
-	m.plan = voterPlanner{env: e, members: members, chosen: chosen, owners: &m.owners, voter: &m.voter.voterState, departures: &m.departures.queue}
-	m.change = changer{env: e, members: members, chosen: chosen, voter: &m.voter, plan: &m.plan, out: out}
-	m.stepDown = stepDown{env: e, members: members, chosen: chosen, data: &m.data, copies: &m.copies, leader: &m.leader, out: out}
-	m.departures = departures{env: e, members: members, chosen: chosen, data: &m.data, leader: &m.leader, stepDown: &m.stepDown,
+	m.form = former{env: e, members: members, live: live, chosen: chosen, owners: &m.owners, data: &m.data, out: out}
+	m.plan = voterPlanner{env: e, members: members, live: live, chosen: chosen, owners: &m.owners, voter: &m.voter.voterState, departures: &m.departures.queue}
+	m.change = changer{env: e, members: members, live: live, chosen: chosen, voter: &m.voter, plan: &m.plan, out: out}
+	m.stepDown = stepDown{env: e, members: members, live: live, chosen: chosen, data: &m.data, copies: &m.copies, leader: &m.leader, out: out}
+	m.departures = departures{env: e, members: members, live: live, chosen: chosen, data: &m.data, leader: &m.leader, stepDown: &m.stepDown,
 		change: &m.change.changeState, plan: &m.plan, out: out}
 	return m
 }
@@ -163,7 +163,7 @@ func (m *Machine) leadStep() {
 		l.survey.send(l.stat())
 	}
 	if l.unleasedChanged() { // the replicas need to know at once
-		for _, p := range m.members.neighbors {
+		for _, p := range m.live.neighbors {
 			if p.row.Shard == m.shard() {
 				m.ping(p)
 			}

@@ -23,6 +23,7 @@ type scale struct {
 	nodes, links                      int
 	formed                            core.Mono
 	bytesPerSecond, messagesPerSecond int // a node, idle
+	bytesWithDead                     int // the same bytes while five nodes are dead
 	mostBusy                          int // messages per second of the busiest node
 	promoted, agreed, failKnown       core.Mono
 	cpu                               time.Duration
@@ -117,6 +118,13 @@ func measure(t *testing.T, n int, timeout core.Mono) (s scale) {
 	wait(30*core.Second, "everyone knows the failure", func(p *proc) bool { return p.view.Nodes[index(p.view, dead.id)].Health == topology.Failed })
 	s.failKnown = w.now - died
 	lap("agreed")
+	for _, p := range ps[n-4:] {
+		p.crash(keepNone, 0, true)
+	}
+	w.run(60 * core.Second)
+	bytes = w.counts.Bytes
+	w.run(10 * core.Second)
+	s.bytesWithDead = int(w.counts.Bytes-bytes) / 10 / (n - 5)
 	s.cpu = time.Since(began)
 	return s
 }
@@ -138,6 +146,7 @@ func TestScale(t *testing.T) {
 		s := measure(t, n, timeout)
 		t.Logf("%d nodes, T=%d ms: formed after %d ms; %d links at most; idle %d bytes/s and %d messages/s a node, %d messages/s at the busiest; served again %d ms after the death, one view %d ms, FAIL everywhere %d ms; %.1f s to run",
 			s.nodes, timeout/ms, s.formed/ms, s.links, s.bytesPerSecond, s.messagesPerSecond, s.mostBusy, s.promoted/ms, s.agreed/ms, s.failKnown/ms, s.cpu.Seconds())
+		t.Logf("with five dead nodes: %d bytes/s a node", s.bytesWithDead)
 		require.Less(t, s.promoted, timeout+timeout/5+200*ms, "about one node timeout")
 		require.Less(t, s.agreed, timeout*3/2+core.Second)
 		require.Less(t, s.failKnown, 2*timeout+core.Second, "S17")
