@@ -173,8 +173,8 @@ func (s *surveyor) prospectOf(p *peer, known bus.Copy, rec *bus.Rec) prospect {
 }
 
 // applyReplicated raises the position of the last primary p to this node's, if p's current process wrote the stream that this node has.
-// A primary without a lease still appends pings, so its last report can be older than a replica's copy. The replica would then
-// stand after each ping and lose the tie at the next report. On slow disks, that interrupts every round of the primary.
+// A primary of release 0.11.0 appends pings even without a lease, so its last report can be older than a replica's copy. The replica
+// would then stand after each ping and lose the tie at the next report.
 func (s *surveyor) applyReplicated(c *rankedCopy, p *peer) {
 	own, running := s.copies.data.stat().Position(), firstMarker(s.chosen.myRec())
 	running.Boot = p.boot >> 32

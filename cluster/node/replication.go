@@ -45,6 +45,7 @@ func (n *node) replDeps() repl.Deps {
 		m := shardMembership{func() *topology.View { return n.mode.View() }}
 		d.Self, d.Leads, d.ShardPeers, d.PeerModes = m.self, m.leads, m.peers, m.modes
 		d.Login = func(ctx context.Context, primary string) (string, string) { return n.mode.ReplicaLogin(ctx, primary) }
+		d.Unleased = func() bool { return n.mode.Unleased() }
 		d.PrimaryOffset = func() (int64, time.Duration) { return n.mode.PrimaryOffset() }
 		d.SoleDatabase = host.SoleDatabase(n.cfg.Now(), n.store, m.view)
 	}

@@ -53,6 +53,8 @@ type Deps struct {
 	// Leads returns "" if this node is the primary of its shard as the given member, or else the reason
 	// why not; see Engine.Expect.
 	Leads func(Member) string
+	// Unleased reports whether this node's shard needs a lease that the node does not hold. It is optional and must not block.
+	Unleased func() bool
 	// Login, if not nil, returns credentials for one connection to the member with a node id. An empty password selects masterauth.
 	Login func(ctx context.Context, node string) (user, password string)
 	// SoleDatabase, if not nil, reports whether the node keeps to database 0, so that a replica needs no other.

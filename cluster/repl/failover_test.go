@@ -2,6 +2,7 @@ package repl
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -112,6 +113,8 @@ func TestPingsWhileWritesAreHeld(t *testing.T) {
 	slow := func(o *Options) { o.PingPeriod = time.Hour }
 	p, r := freshNode(t, slow), newNode(t, slow)
 	p.e.deps.Pulse = make(chan time.Time) // only the test runs cron
+	var unleased atomic.Bool
+	p.e.deps.Unleased = unleased.Load
 	p.start()
 	follow(t, r, p.port)
 	up(t, r)
@@ -134,6 +137,9 @@ func TestPingsWhileWritesAreHeld(t *testing.T) {
 	require.False(t, pinged(), "the final save of a shutdown")
 	thaw()
 	require.True(t, pinged(), "the shutdown failed")
+	unleased.Store(true)
+	require.False(t, pinged(), "no lease")
+	unleased.Store(false)
 	p.e.PauseFeed(true)
 	require.False(t, pinged(), "a hand-over")
 	set(failover{state: failoverWaits, host: "nobody", port: 1})

@@ -114,6 +114,12 @@ func (e *primarySide) pauseFeed(on bool) {
 	}
 }
 
+// mayAppendControl reports whether a PING or GETACK may move the offset. It may not during a final save, or while a primary has no
+// lease: an election compares the offsets of the shard's nodes, and would see them overtake each other.
+func (e *primarySide) mayAppendControl() bool {
+	return e.frozen.Load() == 0 && (e.deps.Unleased == nil || !e.deps.Unleased())
+}
+
 // cron does the periodic work. pingWhilePaused is failover.pings.
 func (e *primarySide) cron(now int64, pingWhilePaused bool) {
 	o := e.opts.Load()
@@ -131,7 +137,7 @@ func (e *primarySide) cron(now int64, pingWhilePaused bool) {
 	e.reviewHoldsLocked()
 	if now-e.lastPing >= o.PingPeriod.Milliseconds() {
 		e.lastPing = now // even without replicas, as in Redis, so that a new replica does not trigger a ping
-		ping = len(e.replicas) > 0 && !isReplica && e.frozen.Load() == 0 && (!e.paused.Load() || pingWhilePaused)
+		ping = len(e.replicas) > 0 && !isReplica && e.mayAppendControl() && (!e.paused.Load() || pingWhilePaused)
 	}
 	if len(e.replicas) > 0 {
 		e.lonely = now

@@ -61,7 +61,7 @@ func (e *primarySide) Ship() {
 	if e.claimGetack() {
 		e.getackWanted.Store(true)
 	}
-	if e.getackWanted.Load() && !e.paused.Load() && e.frozen.Load() == 0 && e.getackWanted.Swap(false) {
+	if e.getackWanted.Load() && !e.paused.Load() && e.mayAppendControl() && e.getackWanted.Swap(false) {
 		e.Stream.AppendControl(getackBytes)
 	}
 	end := e.Stream.Offset()

@@ -124,7 +124,7 @@ func TestCandidatesOnSlowDisksDoNotDuel(t *testing.T) {
 	}
 }
 
-// The handover times out during its election. The old primary then stands too, while its stream still carries pings to the replica.
+// The handover times out during its election. The old primary then stands too, while its replica is still connected.
 func TestShardRecoversFromAHandoverOnSlowDisks(t *testing.T) {
 	released := 0
 	for i := range uint64(seedCount(24, 4)) {
@@ -196,6 +196,26 @@ func TestCandidateOnASlowDiskDoesNotKeepChangingTheVoters(t *testing.T) {
 		o.w.requireAvailable(3*o.w.p.T+30*fsync, true)
 		if o.w.bad != nil {
 			t.Errorf("seed %d: %s", pl.Seed, report(pl, o.w.result()))
+		}
+	}
+}
+
+// An election on these disks takes longer than the interval between two pings of the replication stream.
+func TestReplicasOfACutOffPrimaryElectOneOfThem(t *testing.T) {
+	for i := range uint64(seedCount(24, 2)) {
+		pl := HarshPlan(*simSeed + i)
+		pl.Primaries, pl.Replicas = 3, 2
+		o := beginOperations(pl, *simTrace)
+		w := o.w
+		primary, _ := o.pair()
+		fsync := pick(o.r, w.p.T/3, w.p.T, 2*w.p.T)
+		for _, p := range w.procs {
+			p.disk.slow, p.disk.slowAtLeast, p.disk.slowBy = core.Never, fsync, fsync
+		}
+		o.cut(func(x, y *proc) bool { return x == primary && y.insp.Shard != x.insp.Shard })
+		w.requireAvailable(3*w.p.T+30*fsync, false)
+		if w.bad != nil {
+			t.Errorf("seed %d: %s", pl.Seed, report(pl, w.result()))
 		}
 	}
 }

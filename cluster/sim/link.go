@@ -233,11 +233,15 @@ func (d *dataset) pump(l *feed) {
 		d.unlink()
 		return
 	}
-	if w.p.StreamPing > 0 && w.now-s.p.leads.pinged > w.p.StreamPing {
+	pings := s.p.view.Rec.IsZero() || s.p.view.Serving && s.p.local() < s.p.lease
+	if pings && w.p.StreamPing > 0 && w.now-s.p.leads.pinged > w.p.StreamPing {
 		s.p.leads.pinged = w.now
 		s.append(op{key: -1})
 	}
-	l.heard, d.p.fedAt = w.now, w.now
+	if pings || l.sent < s.offset {
+		l.heard = w.now
+	}
+	d.p.fedAt = w.now
 	if l.ackLost || l.ackedAs != d.p.view.Incarnation {
 		d.ack(l)
 	}

@@ -192,6 +192,9 @@ func (c *Mode) follow(r core.RoleChange) {
 	c.Repl.Follow(r.IP, int(port), nil)
 }
 
+// Unleased implements repl.Deps.Unleased. A shard without a record has neither leases nor elections.
+func (c *Mode) Unleased() bool { return !c.agent.View().Rec.IsZero() && !c.agent.leased() }
+
 // PrimaryOffset ignores a primary that the bus does not reach either, because a new connection would not help.
 func (c *Mode) PrimaryOffset() (offset int64, timeout time.Duration) {
 	v, timeout := c.agent.View(), max(NodeTimeout(c.Config.Now()), time.Second)
