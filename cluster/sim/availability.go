@@ -8,7 +8,7 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// The invariants of operator runs (operate.go). Unlike convergence, they hold while nodes are down.
+// This file compares operator runs (operate.go) with what Redis Cluster would serve while nodes are down.
 
 // primaries returns the primary of record of every shard that owns slots in the newest map.
 func (w *World) primaries() (out []*proc) {
@@ -49,26 +49,6 @@ func (w *World) redisWouldServe(in func(*proc) bool) bool {
 	return 2*up > len(all)
 }
 
-// servingPart returns running nodes that all reach each other and for which redisWouldServe holds, or nil.
-func (w *World) servingPart(part []*proc) func(*proc) bool {
-	in := func(p *proc) bool { return p.up && !p.clone && slices.Contains(part, p) }
-	if !w.redisWouldServe(in) {
-		return nil
-	}
-	for i, x := range part {
-		for k, y := range part {
-			if !in(x) || !in(y) || w.net.passes(x, y) {
-				continue
-			}
-			if smaller := w.servingPart(slices.Delete(slices.Clone(part), i, i+1)); smaller != nil {
-				return smaller
-			}
-			return w.servingPart(slices.Delete(slices.Clone(part), k, k+1))
-		}
-	}
-	return in
-}
-
 // lapsed reports whether p leads but its lease has run out.
 func (p *proc) lapsed() bool { return p.up && p.insp.Leading && p.lease != 0 && p.local() >= p.lease }
 
@@ -81,75 +61,28 @@ func (w *World) slotsServed() (n int) {
 	return n
 }
 
-// loneProbation is how long a process in a new boot waits if no other node can confirm that it is no clone.
-const loneProbation = 8 * core.Second
-
-// requireAvailable runs until the last operation has taken effect. Where Redis Cluster would
-// serve all slots, they must be served within limit, and a primary that was serving must not lose
-// its lease. It reports whether all slots are served.
+// requireAvailable runs until the last operation has taken effect, for at most limit, and then checks that no shard has stalled. Where
+// Redis Cluster would serve all slots, a primary that was serving must not lose its lease meanwhile. It reports whether all slots are served.
 func (w *World) requireAvailable(limit core.Mono, wasServed bool) bool {
-	part := w.servingPart(w.procs)
-	expected := part != nil
 	// A process that has just started in another boot may be a clone, so it grants no lease for about T.
 	voting := w.redisWouldServe(func(p *proc) bool { return p.up && !p.clone && (!p.hostDied || w.now-p.started > w.p.T) })
-	steady := slices.DeleteFunc(slices.Clone(w.procs), func(p *proc) bool { return !expected || !voting || !wasServed || !p.serves() })
+	keepsServing := wasServed && voting && w.someGroup(w.procs, w.redisWouldServe)
+	steady := slices.DeleteFunc(slices.Clone(w.procs), func(p *proc) bool { return !keepsServing || !p.serves() })
+	limit = min(limit, w.progressLimit())
 	if up := slices.DeleteFunc(slices.Clone(w.procs), func(p *proc) bool { return !p.up }); len(up) == 1 && up[0].hostDied {
 		limit += loneProbation
 	}
 	renewed := w.now + w.p.T // a lease that outlasts this was granted after the operation
 	served := w.until(limit, func() bool {
 		if i := slices.IndexFunc(steady, (*proc).lapsed); i >= 0 {
-			w.violated("unavailable", "%s lost its lease where Redis Cluster keeps serving\n%s", steady[i], w.dump())
+			w.violated(unavailable, "%s lost its lease where Redis Cluster keeps serving\n%s", steady[i], w.dump())
 		}
 		return w.slotsServed() == slot.Count && !slices.ContainsFunc(w.procs, func(p *proc) bool {
 			return p.serves() && p.clk.when(w.now, p.lease) <= renewed
 		})
 	})
-	// A strict primary outside the part may have removed a member since, and acknowledged writes without it.
-	incomplete := func(shard bus.ShardID) bool { return w.p.Strict && !w.provablyComplete(shard, part) }
-	if expected && !served && !slices.ContainsFunc(w.check.shards, incomplete) {
-		w.violated(w.outageName("unavailable"), "%d slots served after %d ms where Redis Cluster serves all\n%s", w.slotsServed(), limit/ms, w.dump())
+	if !served {
+		w.checkProgress(limit)
 	}
 	return served
-}
-
-func (w *World) newestVoters() voterSet {
-	return w.check.sets[verKey{w.check.first, w.check.topSet[w.check.first]}]
-}
-
-// hasQuorum reports whether the nodes that satisfy in form a quorum of the newest voter set, and of the set that each of them knows.
-func (w *World) hasQuorum(in func(*proc) bool) bool {
-	votes := func(id bus.NodeID) bool { return in(w.byID(id)) }
-	return w.newestVoters().quorum(votes) && !slices.ContainsFunc(w.procs, func(p *proc) bool { return in(p) && !p.voterSet().quorum(votes) })
-}
-
-// provablyComplete reports whether the nodes that satisfy in include those that an election must hear, by every record that may be chosen.
-func (w *World) provablyComplete(shard bus.ShardID, in func(*proc) bool) bool {
-	absent := func(id bus.NodeID) bool { return !in(w.byID(id)) }
-	nodes := slices.DeleteFunc(slices.Clone(w.procs), func(p *proc) bool { return p.clone || p.insp.Shard != shard })
-	whole := func(p *proc) bool { return in(p) && firstOwed(p.data.lacks(w.check.last[shard])) == nil }
-	if w.p.Strict && !slices.ContainsFunc(nodes, whole) { // the voters' floor may prove the loss
-		return !slices.ContainsFunc(nodes, func(p *proc) bool { return !in(p) })
-	}
-	// A copy below the floor may hold every write that a client has seen, but cannot prove it.
-	reachesFloor := func(p *proc) bool { return in(p) && p.data.position().Compare(w.check.floors[shard]) >= 0 }
-	for _, rec := range w.check.bases(shard, 1<<63) {
-		mayHold := func(id bus.NodeID) bool { g := w.check.regs[id][shard]; return absent(id) || !rec.Newer(&g.Rec) }
-		if top := w.check.newest[shard]; rec.Newer(&top) && !w.newestVoters().quorum(mayHold) {
-			continue // the voters' answers prove that it was not chosen
-		}
-		intact := slices.ContainsFunc(w.procs, func(p *proc) bool { return in(p) && w.check.intact(p, &rec) })
-		awaited := func(x bus.Member) bool {
-			replaces := func(p *proc) bool { return in(p) && rec.Replaces(p.data.position(), x.ID) }
-			return absent(x.ID) && !slices.ContainsFunc(nodes, replaces)
-		}
-		member := w.p.Strict && slices.ContainsFunc(rec.ISR, awaited)
-		if w.p.Strict && !slices.ContainsFunc(nodes, reachesFloor) {
-			member = member || slices.ContainsFunc(nodes, func(p *proc) bool { return !in(p) })
-		}
-		if !intact && (member || absent(rec.Primary.ID) || slices.ContainsFunc(rec.Keepers, absent)) {
-			return false
-		}
-	}
-	return true
 }

@@ -24,7 +24,8 @@
 //   - net.go, disk.go, hung.go, client.go: the environment
 //   - check.go, check_server.go: safety invariants
 //   - check_writes.go, check_election.go: which writes each copy holds, and which an election may give up
-//   - operate.go, availability.go: random maintenance and its invariants
+//   - progress.go: when a shard must serve
+//   - operate.go, availability.go: random maintenance, and the comparison with Redis Cluster
 //   - harsh.go: slow disks, long loads, partial partitions, rollbacks and clones during maintenance
 //   - outage.go: outages of a shard or of all nodes, and an upgrade from files without markers
 //   - modes.go: switches of the consistency mode
@@ -71,7 +72,7 @@
 //	26     All writes of a cross-shard unit survive or none does; in strict mode, as its client was told.
 //	27     In strict mode, units and ordinary requests are strictly serializable.
 //	28     After healing, no hold, intent or decision remains.
-//	29     With a quorum and a provably complete copy, a shard serves without an operator. Otherwise it
+//	29     A shard serves as "Progress" in docs/internals/cluster-protocol.md says. Otherwise it
 //	       names the stopped node that it waits for. With an intact replica, a restart of the primary
 //	       costs at most 1.1 T.
 //	30     Unless a quorum was recovered by force, acknowledged changes of the shared state form one sequence.
@@ -89,8 +90,8 @@
 // or, with one or two voters, until the older process reaches a peer (TestLoneTwins). check_twins.go has the two exceptions to 1 and 7
 // for a twin behind a partition.
 //
-// RunOperations also checks, while nodes are down, that all slots are served wherever Redis Cluster would serve them and
-// 29 applies. A lease may lapse while a voter that every quorum needs is on probation after a restart in another boot.
+// RunOperations also checks, while nodes are down, that no primary loses its lease where Redis Cluster would keep serving.
+// A lease may lapse while a voter that every quorum needs is on probation after a restart in another boot.
 //
 // The tests whose names end in Bite switch rules off one at a time and require a
 // violation for each. TestRulesDecideTheirScenarios requires a different outcome instead.

@@ -130,10 +130,14 @@ func RunFounders(pl Plan, traced bool) Result {
 		c := p.cfg
 		p.input(core.Input{Kind: core.InReconfig, Config: &c})
 	}
-	for end := w.now + foundersLimit(w.p); w.bad == nil && !w.allServed(); w.run(w.p.T / 4) {
-		if w.now > end {
-			w.violated(w.outageName("not formed"), "without its founders\n%s", w.dump())
+	formed := func() bool {
+		return !slices.ContainsFunc(w.members(), func(p *proc) bool { return p.running() && p.view != nil && p.view.VoterVer == 0 })
+	}
+	if limit := foundersLimit(w.p); !w.until(limit, func() bool { return formed() && w.slotsServed() == slot.Count }) {
+		if !formed() {
+			w.violated("not formed", "without its founders\n%s", w.dump())
 		}
+		w.checkProgress(limit)
 	}
 	w.run(max(0, w.stopped-w.now))
 	if w.bad == nil {
@@ -151,39 +155,6 @@ func (w *World) built() bool {
 		}
 	}
 	return true
-}
-
-// allServed: all who are there know of voters, and serve every slot among them.
-func (w *World) allServed() bool {
-	waits := func(p *proc) bool { return p.running() && p.view != nil && w.awaitsFirstPrimary(p) }
-	uncovered := w.p.FullCoverage && slices.ContainsFunc(w.members(), waits) // the other primaries then refuse requests
-	n := 0
-	for _, p := range w.members() {
-		if !p.running() || p.view == nil {
-			continue
-		}
-		if p.view.VoterVer == 0 {
-			return false
-		}
-		if p.serves() || uncovered && p.view.Serving {
-			n += p.view.Nodes[p.view.Me].SlotCount
-		} else if w.awaitsFirstPrimary(p) {
-			n += p.view.Nodes[p.view.Primary].SlotCount
-		}
-	}
-	return n == slot.Count
-}
-
-// awaitsFirstPrimary reports whether the replica p waits for a primary that stopped before there were voters, when failover is
-// manual, and p is not an intact member of the first in-sync set: the founder has left it out, or its full sync was interrupted.
-func (w *World) awaitsFirstPrimary(p *proc) bool {
-	primary, rec := w.byID(p.view.Wait.Node), p.view.Rec
-	if primary == nil || primary.running() || primary.view != nil && primary.view.VoterVer > 0 { // the view shows only saved voters
-		return false
-	}
-	leftOut := len(rec.ISR) == 1
-	syncInterrupted := !w.p.Strict && p.syncedLife != p.life
-	return p.view.Primary >= 0 && rec.Primary.ID == primary.id && (leftOut || syncInterrupted)
 }
 
 // unformed: some node does not know of voters.

@@ -94,7 +94,7 @@ func (o operator) heal() {
 func (o operator) requireSteady(d core.Mono, primaries []*proc) {
 	o.w.until(d, func() bool {
 		if i := slices.IndexFunc(primaries, func(p *proc) bool { return !p.serves() }); i >= 0 {
-			o.w.violated("unavailable", "%s has stopped serving\n%s", primaries[i], o.w.dump())
+			o.w.violated(unavailable, "%s has stopped serving\n%s", primaries[i], o.w.dump())
 		}
 		return false
 	})

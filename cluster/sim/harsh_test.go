@@ -27,14 +27,14 @@ func TestRulesBite(t *testing.T) {
 		fault  func(operator)
 		seenAs string
 	}{
-		{"frozen-renewal", core.RuleFrozenRenewal, operator.slowDisks, "unavailable"},
+		{"frozen-renewal", core.RuleFrozenRenewal, operator.slowDisks, unavailable},
 		{"final-leases", core.RuleFinalLeases, operator.splitVoterChange, "two leased primaries"},
-		{"urgent", core.RuleUrgent, operator.slowDisks, "unavailable"},
+		{"urgent", core.RuleUrgent, operator.slowDisks, unavailable},
 		{"lease-duration", core.RuleLeaseDuration, operator.isolateWithLongerTimeout, "two leased primaries"},
-		{"unleased", core.RuleUnleased, operator.partition, "unavailable"},
+		{"unleased", core.RuleUnleased, operator.partition, unavailable},
 		{"position", core.RulePosition, operator.restartPrimary, "slow restart"},
 		{"site-proof", core.RuleSiteProof, operator.restartPrimary, "slow restart"},
-		{"probation", core.RuleProbation, operator.cloneShard, "unavailable"},
+		{"probation", core.RuleProbation, operator.cloneShard, unavailable},
 		{"resume", core.RuleResume, operator.rollBack, "told write lost"},
 		{"full-sync", core.RuleFullSync, operator.crashInFullSync, "stale copy won"},
 		{"save-count", core.RuleSaveCount, operator.rollBack, "register went back"},
@@ -173,7 +173,9 @@ func TestCandidateThatMissesItsResultIsElected(t *testing.T) {
 		})
 	}
 	primary.crash(keepAll, 0, false)
-	w.requireAvailable(6*w.p.T+60*fsync, false)
+	w.until(w.progressLimit(), func() bool { return proposed })
+	w.run(2 * w.p.T)
+	w.requireAvailable(3*w.p.T+30*fsync, false)
 	if !proposed || w.bad != nil {
 		t.Errorf("proposed: %v; %s", proposed, report(pl, w.result()))
 	}

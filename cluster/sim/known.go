@@ -12,53 +12,13 @@ import (
 
 const (
 	inheritedFloor = "a strict shard waits for a former member because of an inherited floor"
-	diedBeforeJoin = "a shard waits for a primary that died before its replica joined the in-sync set"
 	outlivedBan    = "a forgotten node is listed again because the members that banned it have restarted"
 	unmarkedFiles  = "files without a marker, as of release 0.3.0, won a cold start"
 )
 
 // known reports whether the violation has a recognized cause.
 func (v *Violation) known() bool {
-	return slices.Contains([]string{inheritedFloor, diedBeforeJoin, outlivedBan, unmarkedFiles}, v.Name)
-}
-
-// outageName names the violation of unserved slots. It is a known failure only if that explains every shard without a primary.
-func (w *World) outageName(otherwise string) string {
-	down := slices.DeleteFunc(slices.Clone(w.check.shards), func(shard bus.ShardID) bool {
-		return slices.ContainsFunc(w.procs, func(p *proc) bool { return p.insp.Shard == shard && p.running() && p.view != nil && p.view.Serving })
-	})
-	explains := func(cause func(bus.ShardID) bool) bool {
-		return len(down) > 0 && !slices.ContainsFunc(down, func(shard bus.ShardID) bool { return !cause(shard) })
-	}
-	switch {
-	case explains(w.waitsAtInheritedFloor):
-		return inheritedFloor
-	case explains(w.waitsForJoin):
-		return diedBeforeJoin
-	}
-	return otherwise
-}
-
-// waitsForJoin reports whether each running replica of a shard is outside the in-sync set and waits for the dead primary, and one had
-// too little time to join: the primary died within T/4 of the cluster's formation, its election or that replica's sync.
-func (w *World) waitsForJoin(shard bus.ShardID) (tooLate bool) {
-	rec := w.check.newest[shard]
-	primary := w.byID(rec.Primary.ID)
-	if primary == nil || primary.up {
-		return false
-	}
-	for _, p := range w.replicasOf(primary) {
-		if !p.up {
-			continue
-		}
-		if _, member := rec.HasID(p.id); member || p.view == nil || p.view.Wait.Node != primary.id {
-			return false
-		}
-		formedAt := w.check.setAt[verKey{p.insp.Cluster, 1}]
-		timeToJoin := primary.diedAt - max(formedAt, primary.ledSince, p.linkedAt)
-		tooLate = tooLate || p.syncedLife == p.life && timeToJoin < w.p.T/4
-	}
-	return tooLate
+	return slices.Contains([]string{inheritedFloor, outlivedBan, unmarkedFiles}, v.Name)
 }
 
 // waitsAtInheritedFloor reports whether a strict shard waits only because the voters report an earlier primary's floor with the marker
@@ -105,9 +65,6 @@ func (l loss) cannotOrderUnmarkedFiles() bool {
 
 // noteView follows the views of p for the functions of this file. old is nil for the first view of a process.
 func (c *checker) noteView(p *proc, old, v *topology.View) {
-	if v.Leading && (old == nil || !old.Leading) {
-		p.ledSince = c.w.now
-	}
 	if old == nil || len(old.Nodes) == len(v.Nodes) {
 		return
 	}

@@ -131,7 +131,6 @@ func (d *dataset) connect(y *proc) {
 		w.counts.Partials++
 		d.replid, d.replid2, d.second = s.replid, s.replid2, s.second
 		d.synced, l.up, l.sent, d.unmarked = true, true, d.offset, 0
-		p.linkedAt = w.now
 		d.ack(l)
 		p.poke()
 		return
@@ -175,7 +174,7 @@ func (d *dataset) fullSync(l *feed) {
 		p.srv.monitor.changed()
 		d.replid2, d.second, d.changes = id2, second, d.changes+1
 		d.synced, d.damaged, d.unpositioned = true, false, false
-		l.up, l.heard, p.linkedAt = true, w.now, w.now
+		l.up, l.heard = true, w.now
 		if w.p.readers {
 			l.inherit(marks)
 		}

@@ -3,19 +3,11 @@ package sim
 import (
 	"slices"
 
-	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
 // Outage runs make the copies of a shard differ, stop the shard or the whole cluster, and start the nodes in any order.
-
-// The violations of invariant 29.
-const (
-	needlessWait    = "needless wait"
-	unexplainedWait = "unexplained wait"
-	slowRestart     = "slow restart"
-)
 
 // outagePlan draws one or three shards on a reliable network. Odd seeds use async mode.
 func outagePlan(seed uint64) Plan {
@@ -147,33 +139,6 @@ func (o operator) recover() {
 	if !w.until(w.p.healLimit()+w.p.ColdGrace, func() bool { return w.unwell() == "" }) {
 		w.violated("not converged", "%s\n%s", w.unwell(), w.dump())
 	}
-}
-
-// requireProgress checks invariant 29 while nodes are down.
-func (o operator) requireProgress() {
-	w := o.w
-	stalled := func() (violation string, stalled bus.ShardID) {
-		for _, shard := range w.check.shards {
-			running := slices.DeleteFunc(slices.Clone(w.procs), func(p *proc) bool { return !p.up || p.insp.Shard != shard })
-			switch {
-			case len(running) == 0 || slices.ContainsFunc(running, (*proc).serves) || !w.hasQuorum(isUp):
-			case w.provablyComplete(shard, isUp) && w.waitsAtInheritedFloor(shard):
-				violation, stalled = inheritedFloor, shard // unless another shard has a different failure
-			case w.provablyComplete(shard, isUp):
-				return needlessWait, shard
-			case slices.ContainsFunc(running, func(p *proc) bool { return p.view.Wait.Node.IsZero() }),
-				!slices.ContainsFunc(running, func(p *proc) bool { return !w.byID(p.view.Wait.Node).up }):
-				return unexplainedWait, shard
-			}
-		}
-		return violation, stalled
-	}
-	// Probation and quarantine take T each, and silent nodes 2 T. The loads run in parallel.
-	w.until(5*w.p.T+w.p.LoadMax, func() bool { return w.slotsServed() == slot.Count })
-	if violation, shard := stalled(); violation != "" {
-		w.violated(violation, "shard %s has no primary\n%s", shard.Short(), w.dump())
-	}
-	w.counts.Waits += uint64(b2i(w.slotsServed() < slot.Count))
 }
 
 // restartAhead restarts a primary that has writes which its intact replicas lack, and whose load is slow. The shard must

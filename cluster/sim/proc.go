@@ -80,24 +80,23 @@ type proc struct {
 	armed   []trap
 	replies map[uint64]core.AdminReply
 
-	touched                    core.Mono // last time a fault was felt here
-	sent                       uint64
-	epoch                      uint64 // greatest epoch it has saved
-	leads                      ledger
-	looked                     bool      // insp is newer than what the checker has compared
-	syncedLife                 int       // the last life in which it replicated or served
-	followedLife               int       // the last life in which it replicated; 0 if it has served since
-	dataLife                   int       // lives of the data set
-	kept                       keepData  // at the last death
-	fedAt, servedAt            core.Mono // last time its primary's stream came, and that it executed a command
-	diedAt, ledSince, linkedAt core.Mono // its last death, promotion and sync
-	rebuiltIn                  uint64    // the version in which this life rebuilt its voter state, until that is saved
-	grew                       core.Mono // last time its data grew by replication
-	round                      candidacy
-	heard                      map[bus.NodeID]core.Mono // the last ping from each node of its shard
-	keepsFor                   uint64                   // the epoch that it handed over to, until a successor has saved
-	sawExit                    []*server                // the processes that witnessed its last clean stop
-	missed                     map[bus.NodeID]core.Mono // forgotten nodes that its view lacked
+	touched         core.Mono // last time a fault was felt here
+	sent            uint64
+	epoch           uint64 // greatest epoch it has saved
+	leads           ledger
+	looked          bool      // insp is newer than what the checker has compared
+	syncedLife      int       // the last life in which it replicated or served
+	followedLife    int       // the last life in which it replicated; 0 if it has served since
+	dataLife        int       // lives of the data set
+	kept            keepData  // at the last death
+	fedAt, servedAt core.Mono // last time its primary's stream came, and that it executed a command
+	rebuiltIn       uint64    // the version in which this life rebuilt its voter state, until that is saved
+	grew            core.Mono // last time its data grew by replication
+	round           candidacy
+	heard           map[bus.NodeID]core.Mono // the last ping from each node of its shard
+	keepsFor        uint64                   // the epoch that it handed over to, until a successor has saved
+	sawExit         []*server                // the processes that witnessed its last clean stop
+	missed          map[bus.NodeID]core.Mono // forgotten nodes that its view lacked
 }
 
 // trap is a BUGGIFY point that will go off once.
@@ -210,7 +209,7 @@ func (p *proc) crash(keep keepData, torn uint64, quietly bool) {
 	}
 	p.w.log("%s dies, keeps %s", p, keep)
 	p.up = false
-	p.touched, p.diedAt = p.w.now, p.w.now
+	p.touched = p.w.now
 	p.disk.crash(torn)
 	p.disk.hang.calls = nil
 	p.hostDied = quietly

@@ -324,6 +324,9 @@ func (w *World) heal() {
 				last = w.now
 			}
 		}
+		if w.now-last > w.progressLimit() {
+			w.checkProgress(w.now - last)
+		}
 		if w.now-last > limit+w.coldLimit() {
 			w.violated("not converged", "%s; %d ms after the operator's last act, %d ms after the last fault\n%s", w.unwell(), (w.now-last)/ms, (w.now-began)/ms, w.dump())
 			break
