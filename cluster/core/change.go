@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/round"
 )
 
 // Changing the voter set (R11). Version k+1 is decided by a quorum of version k under a
@@ -64,15 +65,14 @@ type changeState struct {
 	next      voterConfig
 	adopted   bus.Ballot // highest ballot under which a frozen voter had accepted next
 	ballot    bus.Ballot
-	round     uint64
+	lastRound uint64        // the highest that this node has used or seen
 	frozen    []*voterState // by index of old voter; nil: no answer yet
 	final     []*voterState // the same for the answers whose lease state is final
 	chosenBy  uint64        // the save that holds this node's own acceptance
 	accepted  []bool
 	done      []bus.NodeID
 	merged    *voterState // the state that the next version starts with
-	at        Mono
-	begun     Mono
+	timer     round.Timer[Mono]
 	retryAt   Mono
 	dueSince  Mono // since when the policy wants a change
 	setAt     Mono // when the version I know became known to me
@@ -81,7 +81,6 @@ type changeState struct {
 	planStamp uint64      // voterPlanner.planStamp at setAt
 	askedAt   Mono
 	asked     int
-	timeouts  int // attempts in a row that no quorum answered in time
 }
 
 func (c *changer) clear() { c.changeState = changeState{} }
@@ -132,21 +131,28 @@ func (c *changeState) installPending(known uint64) bool {
 }
 
 func (c *changer) beginChange(ver uint64, old, next voterConfig, why string) {
-	c.round = c.nextRound(max(c.round, c.voter.promised.Round))
-	c.phase, c.ver, c.old, c.next = changeFreezing, ver, old, next
-	c.ballot, c.adopted = bus.Ballot{Round: c.round, By: c.self}, bus.Ballot{}
+	c.lastRound = c.nextRound(max(c.lastRound, c.voter.promised.Round))
+	c.ver, c.old, c.next = ver, old, next
+	c.ballot, c.adopted = bus.Ballot{Round: c.lastRound, By: c.self}, bus.Ballot{}
 	c.frozen, c.accepted, c.done = make([]*voterState, len(old.voters)), make([]bool, len(old.voters)), nil
-	c.final, c.begun = make([]*voterState, len(old.voters)), c.now
+	c.final = make([]*voterState, len(old.voters))
 	c.out.event(EvVoterSet, bus.NodeID{}, 0, "changing version %d (%s); proposed votes: %s", c.ver, why, next.describe())
+	c.enter(changeFreezing)
+}
+
+// enter starts a phase, and sends its requests.
+func (c *changer) enter(phase changePhase) {
+	c.phase = phase
+	c.timer.Begin(c.now)
 	c.sendChange()
 }
 
 func (c *changer) endChange(why string) {
 	if why != "" {
 		c.out.refuse("voter-change", fmt.Sprintf("version %d: %s", c.ver, why))
-		c.retryAt = c.now + c.retryEvery() + c.rng.upTo(c.retryEvery())
+		c.retryAt = c.now + c.retryEvery() + c.rng.upTo(c.timer.Lost(c.retryEvery(), c.retryEvery()))
 	} else {
-		c.timeouts = 0
+		c.timer.Decided()
 	}
 	c.phase = changeIdle
 }
@@ -162,24 +168,27 @@ func (c *changer) continueChange() {
 		c.endChange("") // somebody else did it
 		return
 	}
-	if c.now-c.begun > backoff(max(c.t(), Second), c.timeouts) {
+	if c.timer.Expired(c.now, max(c.t(), Second)) {
 		if c.phase == changeInstalling {
 			c.endChange("") // decided; whoever is missing asks for it
 		} else {
-			c.timeouts++
+			c.timer.TimedOut()
 			c.endChange("a quorum of voters did not reply")
 		}
 		return
 	}
 	c.endLeases()
-	if c.now-c.at >= c.retryEvery() {
+	var queued Mono // the requests of the other phases overtake saves
+	if c.phase == changeAccepting {
+		queued = c.out.queued()
+	}
+	if c.timer.Resend(c.now, c.retryEvery(), queued) {
 		c.sendChange()
 	}
 }
 
 // sendChange sends the current phase's request to the nodes that have not answered it.
 func (c *changer) sendChange() {
-	c.at = c.now
 	if c.phase == changeInstalling {
 		install := c.merged.installMsg(c.now)
 		for _, id := range c.targets() {
@@ -222,7 +231,7 @@ func (c *changer) onFrozen(p *peer, b *bus.Frozen) {
 	}
 	if !b.OK {
 		if c.phase == changeFreezing {
-			c.round = max(c.round, b.Promised.Round)
+			c.lastRound = max(c.lastRound, b.Promised.Round)
 			c.endChange("superseded by a higher ballot")
 		}
 		return
@@ -255,16 +264,14 @@ func (c *changer) proposeConfig() {
 			c.merged.merge(f.durableRegisters(), &f.slots)
 		}
 	}
-	c.phase, c.begun = changeAccepting, c.now
-	c.sendChange()
+	c.enter(changeAccepting)
 }
 
 // endLeases ends the renewals of the old voters once the next version is durably chosen, and starts
 // the installation when no quorum of them can grant another lease.
 func (c *changer) endLeases() {
 	if c.phase == changeAccepting && c.old.isQuorum(func(i int) bool { return c.accepted[i] }) && c.out.durable(c.chosenBy) {
-		c.phase, c.begun = changeEndingLeases, c.now
-		c.sendChange()
+		c.enter(changeEndingLeases)
 	}
 	if c.phase != changeEndingLeases || !c.old.blocks(func(i int) bool { return c.final[i] != nil }) {
 		return
@@ -274,12 +281,12 @@ func (c *changer) endLeases() {
 	next.mergeLeases(c.old, c.final, c.now)
 	quarantined := slices.ContainsFunc(next.regs, func(r shardRegister) bool { return r.quarantineUntil > c.now })
 	for i, id := range c.old.voters {
-		if quarantined && c.final[i] == nil && c.live.responsive(id) && c.now-c.begun < c.tickEvery()/2 {
+		if quarantined && c.final[i] == nil && c.live.responsive(id) && c.timer.Elapsed(c.now) < c.tickEvery()/2 {
 			return // another answer may lift the quarantine
 		}
 	}
-	c.merged, c.phase, c.begun = next, changeInstalling, c.now
-	c.sendChange()
+	c.merged = next
+	c.enter(changeInstalling)
 }
 
 func (c *changer) onSetAccepted(p *peer, b *bus.SetAccepted) {

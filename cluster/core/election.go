@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/round"
 )
 
 // This file runs an election on the candidate. An election is a Paxos round on the shard record, with the epoch as the
@@ -36,8 +37,7 @@ type election struct {
 	epoch  uint64
 	reason bus.VoteReason
 	opened Mono // start of the round
-	begun  Mono // start of the phase
-	sentAt Mono // last time that the requests were sent
+	timer  round.Timer[Mono]
 
 	confirmation confirmation
 
@@ -48,8 +48,6 @@ type election struct {
 
 	startAt   Mono // when the next round starts; 0 if this node does not stand
 	yieldedAt Mono // when startAt was last postponed for another candidate
-	losses    int  // consecutive rounds lost without a known winner
-	timeouts  int  // consecutive rounds that no quorum answered in time
 
 	unchanged uint64 // RoleChange.Unchanged of the election under way or last won
 }
@@ -184,8 +182,8 @@ func (l *leader) campaign(rec *bus.Rec) {
 		if automatic(e.reason) {
 			l.confirm(rec)
 		}
-		if e.phase == voting && l.now-e.begun >= l.roundTimeout() {
-			e.timeouts++
+		if e.phase == voting && e.timer.Expired(l.now, l.votingTimeout()) {
+			e.timer.TimedOut()
 			why := "a quorum of voters did not reply"
 			if e.confirmation.seq != 0 {
 				why = "the reports did not confirm this node's copy in time"
@@ -193,8 +191,8 @@ func (l *leader) campaign(rec *bus.Rec) {
 			l.loseRound(lostBecause(why), 0)
 		}
 	case accepting:
-		if l.now-e.begun >= backoff(l.t(), e.timeouts) {
-			e.timeouts++
+		if e.timer.Expired(l.now, l.t()) {
+			e.timer.TimedOut()
 			l.loseRound(lostBecause("a quorum of voters did not accept the shard record"), 0)
 			return
 		}
@@ -202,10 +200,8 @@ func (l *leader) campaign(rec *bus.Rec) {
 	}
 }
 
-// roundTimeout bounds the wait for promises, and the wait for reports after them.
-func (l *leader) roundTimeout() Mono {
-	return backoff(clamp(l.t()/2, 50*Millisecond, Second), l.election.timeouts)
-}
+// votingTimeout is the first timeout of the wait for promises, and of the wait for reports after them.
+func (l *leader) votingTimeout() Mono { return clamp(l.t()/2, 50*Millisecond, Second) }
 
 // endSurvey stops polling and clears the wait notice. Call it when this node has no reason to stand, or cannot.
 func (l *leader) endSurvey() {
@@ -256,7 +252,8 @@ func (l *leader) yieldToCandidate() {
 func (l *leader) startRound(rec *bus.Rec, reason bus.VoteReason) {
 	e, voters := &l.election, l.chosen.voters
 	e.phase, e.reason, e.epoch = voting, reason, max(l.epoch, l.fence, rec.Epoch)+1
-	e.opened, e.begun, e.sentAt = l.now, l.now, l.now
+	e.opened = l.now
+	e.timer.Begin(l.now)
 	e.confirmation = confirmation{}
 	e.votes, e.waits, e.nacks = make([]*bus.VoteAck, len(voters)), make([]Mono, len(voters)), make([]bool, len(voters))
 	l.out.save("self") // the fence is durable by the time the votes arrive (R4)
@@ -267,15 +264,8 @@ func (l *leader) startRound(rec *bus.Rec, reason bus.VoteReason) {
 }
 
 func (l *leader) resendVoteRequests(rec *bus.Rec) {
-	e, every := &l.election, l.members.resendEvery()
-	elapsed := l.now - e.sentAt
-	if elapsed >= 2*every {
-		e.begun += elapsed // the machine was not stepped, so the answers may be queued
-	}
-	resend := elapsed >= every
-	if resend {
-		e.sentAt = l.now
-	}
+	e := &l.election
+	resend := e.timer.Resend(l.now, l.members.resendEvery(), l.out.queued())
 	for i, v := range l.chosen.voters {
 		waitOver := e.waits[i] > 0 && l.now >= e.waits[i] && e.asksAfterWaits()
 		if waitOver || resend && e.votes[i] == nil && e.waits[i] == 0 {
@@ -305,9 +295,6 @@ func (l *leader) requestVote(voter bus.NodeID, rec *bus.Rec) {
 // abandonRound drops the current round and proposal.
 func (l *leader) abandonRound() { l.election.phase, l.proposal.rec = idle, nil }
 
-// maxJitterShift bounds the random pause between lost rounds to 8 retry intervals.
-const maxJitterShift = 3
-
 // loseRound ends the current round, if there is one. The next starts after wait or, if that is 0, after a random pause.
 func (l *leader) loseRound(why electionLoss, wait Mono) {
 	e := &l.election
@@ -315,9 +302,7 @@ func (l *leader) loseRound(why electionLoss, wait Mono) {
 		return
 	}
 	if wait == 0 {
-		// The range grows with each loss, or candidates on slow links would keep splitting the vote.
-		wait = l.retryEvery() + l.rng.upTo(l.retryEvery()<<min(e.losses, maxJitterShift))
-		e.losses++
+		wait = l.retryEvery() + l.rng.upTo(e.timer.Lost(l.retryEvery(), 8*l.retryEvery()))
 	}
 	l.abandonRound()
 	l.survey.noteRound(l.now-e.opened, keepMeasuredRound)
@@ -406,7 +391,8 @@ func (l *leader) proposeSelf(rec, base, next *bus.Rec) {
 		e.unchanged = l.hand.unchanged
 	}
 	l.intact = l.intactAfter(base)
-	e.phase, e.begun = accepting, l.now
+	e.phase = accepting
+	e.timer.Begin(l.now)
 	clear(e.nacks)
 	if l.lease.released { // earlier acks no longer amount to a lease
 		l.forgetLeaseAcks()

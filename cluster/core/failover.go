@@ -60,10 +60,11 @@ func (l *leader) confirm(rec *bus.Rec) {
 	}
 	base, c := l.rules.baseRecord(e.votes, l.chosen.voterConfig, rec), &e.confirmation
 	if fenced := l.survey.fenced(base); c.seq == 0 || c.primary != base.Primary || c.fenced != fenced {
-		*c, e.begun = confirmation{l.survey.ask(), base.Primary, fenced}, l.now
+		*c = confirmation{l.survey.ask(), base.Primary, fenced}
+		e.timer.Begin(l.now)
 	}
 	l.survey.poll()
-	if _, quorum := l.survey.voterReports(c.seq); !quorum || !l.survey.shardAnswered(c.seq) && l.now-e.begun < l.roundTimeout()/2 {
+	if _, quorum := l.survey.voterReports(c.seq); !quorum || !l.survey.shardAnswered(c.seq) && !e.timer.Expired(l.now, l.votingTimeout()/2) {
 		return
 	}
 	if _, blocked := l.candidacy(rec); blocked != noObstacle && blocked != notNeeded {

@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/round"
 )
 
 // A cluster built with MEET gets its first voters from the founder: the owner of slot 0, or the next owner in slot order while that
@@ -64,6 +65,7 @@ type formerState struct {
 	since    Mono       // since when all agree, 0 = they do not
 	ballot   uint64     // greatest round that I have used or met
 	founds   bool       // I am the founder
+	timer    round.Timer[Mono]
 	request  voterRequest
 	permit   permit
 }
@@ -74,8 +76,6 @@ type attempt struct {
 	form  *bus.Form
 	acks  []bool      // of form.Peers
 	locks []*bus.Form // what they were locked to when they were asked
-	at    Mono
-	begun Mono
 }
 
 // says is the message that is to be answered.
@@ -251,7 +251,8 @@ func (f *former) propose() {
 	b := f.compose()
 	n := len(b.Peers)
 	f.mine = &attempt{ask: &bus.Form{Step: bus.FormAsk, Founder: f.self, Ballot: b.Ballot}, form: b,
-		acks: make([]bool, n), locks: make([]*bus.Form, n), begun: f.now}
+		acks: make([]bool, n), locks: make([]*bus.Form, n)}
+	f.timer.Begin(f.now)
 	f.tellAttempt()
 }
 
@@ -343,12 +344,14 @@ func (f *former) firstSet(p *peer, who bus.Member) []bus.Member {
 }
 
 func (f *former) tickAttempt() {
-	a := f.mine
-	if f.now-a.begun > f.t() {
+	if f.timer.Expired(f.now, f.t()) {
+		if !slices.ContainsFunc(f.mine.form.Peers, func(id bus.NodeID) bool { return !f.live.responsive(id) }) {
+			f.timer.TimedOut()
+		}
 		f.abandon("not every slot owner answered")
 		return
 	}
-	if f.now-a.at >= f.retryEvery() {
+	if f.timer.Resend(f.now, f.retryEvery(), f.out.queued()) {
 		f.tellAttempt()
 	}
 }
@@ -356,7 +359,6 @@ func (f *former) tickAttempt() {
 // tellAttempt tells those who have not answered.
 func (f *former) tellAttempt() {
 	a := f.mine
-	a.at = f.now
 	for i, id := range a.form.Peers {
 		if !a.acks[i] {
 			f.out.send(id, a.says())

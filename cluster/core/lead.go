@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/round"
 )
 
 // leader is this node's part in its own shard: the Paxos proposer for the shard record, and the holder of the lease.
@@ -58,9 +59,9 @@ type recordHints struct {
 
 // proposal is a record that this node asks the voters to accept: as a candidate with sequence number 0, or as the primary.
 type proposal struct {
-	rec    *bus.Rec // nil if there is none
-	acks   []bool   // by voter index
-	sentAt Mono
+	rec   *bus.Rec // nil if there is none
+	acks  []bool   // by voter index
+	timer round.Timer[Mono]
 }
 
 // electionOrder is a request to stand regardless of the primary's health: FORCE, TAKEOVER, BUMPEPOCH or a handover.
@@ -194,7 +195,8 @@ func (l *leader) recordChosen(rec *bus.Rec, primaryChanged bool) {
 	}
 	e := &l.election
 	if primaryChanged {
-		e.startAt, e.losses, e.timeouts = 0, 0, 0
+		e.startAt = 0
+		e.timer.Decided()
 		l.endSurvey()
 	}
 	// A rival has won. It can be the last primary, or another process with this node's ID.
@@ -210,7 +212,8 @@ func (l *leader) votersChanged() {
 	l.abandonRoundTrips()
 	l.lease.renewAt, e.nacks, l.hints.skipped = l.now, make([]bool, voters), bus.Rec{}
 	if l.proposal.rec != nil {
-		l.proposal.acks, l.proposal.sentAt = make([]bool, voters), 0
+		l.proposal.acks = make([]bool, voters)
+		l.proposal.timer.ResendNow()
 	}
 	l.survey.sentAt = 0
 	if e.phase == voting {
@@ -302,7 +305,8 @@ func (l *leader) propose(rec *bus.Rec) {
 	} else {
 		l.lease.requestedAt = l.now // the acceptances are the first lease
 	}
-	l.proposal = proposal{rec: rec, acks: make([]bool, len(l.chosen.voters)), sentAt: l.now}
+	l.proposal = proposal{rec: rec, acks: make([]bool, len(l.chosen.voters))}
+	l.proposal.timer.Begin(l.now)
 	l.out.toVoters(l.acceptRequest(rec))
 }
 
@@ -318,10 +322,9 @@ func (l *leader) acceptRequest(rec *bus.Rec) *bus.Accept {
 // resendProposal repeats the proposal until it is chosen. No other value ever takes its place (R2).
 func (l *leader) resendProposal() {
 	p := &l.proposal
-	if p.rec == nil || l.now-p.sentAt < l.members.resendEvery() {
+	if p.rec == nil || !p.timer.Resend(l.now, l.members.resendEvery(), l.out.queued()) {
 		return
 	}
-	p.sentAt = l.now
 	for i, v := range l.chosen.voters {
 		if i < len(p.acks) && !p.acks[i] {
 			l.out.send(v, l.acceptRequest(p.rec))
@@ -434,9 +437,10 @@ func (l *leader) onAcceptAck(i int, b *bus.AcceptAck, rec *bus.Rec) leaderResult
 	chosen := p.rec
 	p.rec = nil
 	if electing {
-		e.phase, e.timeouts, l.data.resumed = idle, 0, false
+		e.phase, l.data.resumed = idle, false
+		e.timer.Decided()
 		l.survey.noteRound(l.now-e.opened, keepMeasuredRound)
-		l.out.emit(electionWonEvent(chosen, e.reason, l.data.report.Offset, l.now-e.begun))
+		l.out.emit(electionWonEvent(chosen, e.reason, l.data.report.Offset, e.timer.Elapsed(l.now)))
 	}
 	return leaderResult{chosen: chosen, elected: electing}
 }

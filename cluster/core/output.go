@@ -101,6 +101,9 @@ func (o *output) saveSoon(key string) {
 // nextSave returns the token of the save that will hold every change made so far.
 func (o *output) nextSave() uint64 { return o.saveTok + uint64(b2i(len(o.dirty) > 0 || o.saveAll)) }
 
+// queued returns for how long the messages that are not urgent have been waiting for the disk.
+func (o *output) queued() Mono { return o.saves.lag(o.now) }
+
 // durable reports whether the save with this token is complete. A synchronous driver completes each
 // save before it performs any other effect.
 func (o *output) durable(tok uint64) bool { return !o.cfg.AsyncSaves || tok <= o.savedTok }

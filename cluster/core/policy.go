@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/round"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 
@@ -204,7 +205,7 @@ func (c *changer) considerChange() {
 	// takes over from a coordinator that has stalled. It also does so if it has heard of the next version but finds no
 	// node that has installed it.
 	if v.frozen && (v.ver == c.chosen.voterVer || v.ver+1 == c.chosen.voterVer && slices.Contains(c.chosen.voters, c.self)) {
-		timeout := backoff(clamp(c.t()/4, 50*Millisecond, Second), max(v.ballots-1, 0))
+		timeout := round.Backoff(clamp(c.t()/4, 50*Millisecond, Second), max(v.ballots-1, 0))
 		if c.now-v.frozenAt > timeout+c.coordinatorRank(v.config)*timeout/2 && v.config.quorumOf(c.live.responsive) {
 			next := c.plan.plannedVoters() // otherwise another change would follow, and might stall too
 			if !next.quorumOf(c.live.mayAnswer) {

@@ -2,6 +2,7 @@ package core
 
 import (
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/round"
 )
 
 // This file keeps a slow disk from expiring leases or making a node look dead. While a save is pending, the driver
@@ -91,11 +92,21 @@ func (m *Machine) trackSave() {
 			e.Msg.Header = q.performed.headerFor(e.Msg)
 		}
 		if ping, ok := e.Msg.Body.(*bus.Ping); ok && allowed && !urgent && q.lag(m.now) >= m.tickEvery() {
-			heartbeat := &bus.Ping{Reply: ping.Reply, For: ping.For, Stat: ping.Stat, Suspects: ping.Suspects}
-			m.sent[bus.KindPing]++
-			m.effects.Send = append(m.effects.Send, Envelope{To: e.To, Msg: &bus.Msg{Header: q.performed.headerFor(e.Msg), Body: heartbeat}, Urgent: true})
+			body := &bus.Ping{Reply: ping.Reply, For: ping.For, Stat: ping.Stat, Suspects: ping.Suspects}
+			heartbeat := Envelope{To: e.To, Msg: &bus.Msg{Header: q.performed.headerFor(e.Msg), Body: body}, Urgent: true}
+			if carriesNews(ping) {
+				m.sent[bus.KindPing]++
+				m.effects.Send = append(m.effects.Send, heartbeat)
+			} else { // during a long save, these pings would pile up and then delay the messages that matter
+				m.effects.Send[i] = heartbeat
+			}
 		}
 	}
+}
+
+// carriesNews reports whether a ping says more than a heartbeat does.
+func carriesNews(b *bus.Ping) bool {
+	return len(b.Rows)+len(b.Recs)+len(b.Fails)+len(b.Bans) > 0 || b.YouAre != "" || b.Open != nil || b.Survey != nil || b.Report != nil
 }
 
 // sameNode reports whether both states belong to one member of one formed cluster.
@@ -131,26 +142,25 @@ func (m *Machine) currentTenure() uint64 {
 	return m.tenures
 }
 
-// pauseTimeouts keeps the time spent waiting for this node's own disk out of the protocol's timeouts.
+// pauseTimeouts keeps the time in which this node has waited for its own disk, or has not run, out of the protocol's timeouts.
 func (m *Machine) pauseTimeouts() {
-	q := &m.saves
-	waited := min(m.now-q.checkedAt, q.lag(m.now))
-	q.checkedAt = m.now
-	if q.lag(m.now) > m.tickEvery() {
-		if s := &m.leader.survey; s.first != 0 { // the primary is in doubt
-			s.noteRound(savesPerRound*q.lag(m.now), keepEstimatedRound)
-		}
-		for _, began := range []*Mono{&m.leader.election.begun, &m.change.begun, &m.voter.frozenAt} {
-			*began = min(*began+waited, m.now)
-		}
+	elapsed, lag := m.now-m.saves.checkedAt, m.queued()
+	m.saves.checkedAt = m.now
+	switch {
+	case elapsed >= 2*m.members.resendEvery(): // the answers may be queued
+	case lag > m.tickEvery():
+		elapsed = min(elapsed, lag)
+	default:
+		return
 	}
+	if s := &m.leader.survey; s.first != 0 { // the primary is in doubt
+		s.noteRound(savesPerRound*lag, keepEstimatedRound)
+	}
+	for _, timer := range []*round.Timer[Mono]{&m.leader.election.timer, &m.change.timer, &m.prop.timer, &m.form.timer} {
+		timer.Exclude(m.now, elapsed)
+	}
+	m.voter.frozenAt = min(m.voter.frozenAt+elapsed, m.now)
 }
 
 // savesPerRound counts the consecutive saves of an election: the fence, the promises and the record.
 const savesPerRound = 3
-
-// maxBackoff bounds how often a timeout doubles.
-const maxBackoff = 4
-
-// backoff doubles a timeout for each attempt that has exceeded it, because the voters' disks may need longer.
-func backoff(timeout Mono, attempts int) Mono { return timeout << min(attempts, maxBackoff) }

@@ -7,6 +7,7 @@ import (
 	"sort"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/round"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -309,20 +310,17 @@ type proposerState struct {
 	// told are changes that an operator asks of every node once one has made them (redis-cli
 	// --cluster reshard): the news is on its way here, so they wait for it a little before they
 	// become proposals that could only get into the first one's way.
-	told     []slotOp
-	timeouts int  // attempts in a row that responsive voters did not answer in time
-	tries    int  // refused attempts since the last decision
-	at       Mono // of the attempt's last message
-	begun    Mono
-	settled  Mono // when the last attempt that was decided had begun
-	retryAt  Mono
+	told    []slotOp
+	timer   round.Timer[Mono]
+	begun   Mono // the start of the attempt
+	settled Mono // when the last attempt that was decided had begun
+	retryAt Mono
 	// required is the version that this node must know before it serves; see requireMap.
 	required uint64
 }
 
 const (
 	maxSlotOps   = 1024
-	maxSlotTries = 6
 	slotOpWindow = 5 * Second
 )
 
@@ -441,11 +439,12 @@ func (sp *slotProposer) tick() {
 		}
 	case sp.phase == slotAccepting && sp.deposed() && sp.gives():
 		sp.slotRetry("this node has lost its lease") // in the queue they become void
-	case sp.phase != slotIdle && sp.now-sp.begun > backoff(sp.t(), sp.timeouts):
-		sp.timeouts += b2i(sp.live.quorumResponsive())
+	case sp.phase != slotIdle && sp.timer.Expired(sp.now, sp.t()):
+		if sp.live.quorumResponsive() {
+			sp.timer.TimedOut()
+		}
 		sp.slotRetry("a quorum of voters did not reply")
-	case sp.phase != slotIdle && sp.now-sp.at >= sp.retryEvery():
-		sp.at = sp.now
+	case sp.phase != slotIdle && sp.timer.Resend(sp.now, sp.retryEvery(), sp.out.queued()):
 		for i, v := range sp.chosen.voters {
 			if sp.phase == slotPreparing && sp.promises[i] == nil {
 				sp.out.send(v, &bus.SlotPrepare{Ballot: sp.ballot})
@@ -474,7 +473,8 @@ func (sp *slotProposer) prepareMap() {
 	sp.held, sp.by, sp.retryAt = false, bus.NodeID{}, sp.now
 	sp.round = sp.nextRound(max(sp.round, sp.voter.slots.Promised.Round))
 	sp.ballot = bus.Ballot{Round: sp.round, By: sp.self}
-	sp.phase, sp.at, sp.begun = slotPreparing, sp.now, sp.now
+	sp.phase, sp.begun = slotPreparing, sp.now
+	sp.timer.Begin(sp.now)
 	sp.promises = make([]*bus.SlotPromise, len(sp.chosen.voters))
 	sp.out.toVoters(&bus.SlotPrepare{Ballot: sp.ballot})
 }
@@ -520,13 +520,11 @@ func (sp *slotProposer) slotRetry(why string) {
 	sp.queue = append(append([]slotOp(nil), sp.ops...), sp.queue...)
 	sp.ops, sp.phase, sp.held, sp.by = nil, slotIdle, false, bus.NodeID{}
 	sp.handBallot()
-	sp.tries = min(sp.tries+1, maxSlotTries)
-	pause := min(Millisecond<<(2*sp.tries), 2*sp.retryEvery())
-	if took := sp.now - sp.begun; sp.tries == maxSlotTries && took < backoff(sp.t(), sp.timeouts) {
-		// On a slow network or disk, proposers keep preempting each other unless they wait for several attempts' time.
-		pause = max(pause, min(16*took, backoff(2*sp.t(), sp.timeouts)))
+	unit, limit := 4*Millisecond, 2*sp.retryEvery()
+	if took := sp.now - sp.begun; took < sp.timer.Timeout(sp.t()) { // the pause must outlast a rival's attempt
+		unit, limit = max(unit, took), max(limit, min(16*took, sp.timer.Timeout(2*sp.t())))
 	}
-	sp.retryAt = sp.now + sp.rng.upTo(pause)
+	sp.retryAt = sp.now + sp.rng.upTo(sp.timer.Lost(unit, limit))
 }
 
 // gives: this attempt gives slots away that had no keys here.
@@ -579,7 +577,8 @@ func (sp *slotProposer) proposeMap(before slotMap) {
 	if len(sp.next.diff(&before)) > 0 || slices.ContainsFunc(sp.ops, func(op slotOp) bool { return op.fence }) {
 		sp.next.ver++
 	}
-	sp.phase, sp.at = slotAccepting, sp.now
+	sp.phase = slotAccepting
+	sp.timer.Begin(sp.now)
 	sp.accepted = make([]bool, len(sp.chosen.voters))
 	sp.out.toVoters(&bus.SlotAccept{Ballot: sp.ballot, Ver: sp.next.ver, Spans: sp.next.spans()})
 }
@@ -607,7 +606,8 @@ func (sp *slotProposer) onSlotAccepted(p *peer, b *bus.SlotAccepted) (chosen *sl
 	}
 	ops = sp.ops
 	sp.settled = sp.begun
-	sp.ops, sp.phase, sp.held, sp.tries, sp.timeouts = nil, slotIdle, true, 0, 0
+	sp.ops, sp.phase, sp.held = nil, slotIdle, true
+	sp.timer.Decided()
 	sp.voter.slotMapResolved()
 	// Under a borrowed ballot, this notice would look like an acceptance by this node's voter.
 	if sp.next.ver == sp.chosen.slots.ver && sp.ballot.By == sp.self {

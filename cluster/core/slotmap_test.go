@@ -424,7 +424,7 @@ func TestOldBackoffDoesNotFailASlotCommand(t *testing.T) {
 	n.create(3, 0)
 	n.run(Second)
 	to := n.nodes[1]
-	to.m.prop.retryAt = to.m.now + backoff(2*to.m.t(), maxBackoff) // the longest pause of slotRetry
+	to.m.prop.retryAt = to.m.now + 32*to.m.t() // the longest pause of slotRetry
 	to.ok(Admin{Kind: AdminSetSlotNode, Slot: 0, Node: to.id.String()})
 	require.Equal(t, to.id, to.m.owners.of(0).row.ID)
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/round"
 )
 
 // surveyor polls the voters and the nodes of this shard for the reports that the rule in choice.go needs. It polls
@@ -56,7 +57,7 @@ const keepMeasuredRound, keepEstimatedRound = 8, 1
 // noteRound records the actual or estimated duration of an election round that exceeds T, and remembers it for
 // keptRounds times that duration.
 func (s *surveyor) noteRound(took, keptRounds Mono) {
-	took = min(took, backoff(s.t(), maxBackoff))
+	took = min(took, round.Backoff(s.t(), 4))
 	if took <= s.t() {
 		return
 	}

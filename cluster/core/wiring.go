@@ -209,7 +209,7 @@ func (m *Machine) discard() (refusal string) {
 		return ""
 	}
 	if rec, l := m.myRec(), &m.leader; m.formed() {
-		if rec.Primary == m.member() || l.fence > rec.Epoch && m.now-l.election.begun < 3*m.t() {
+		if rec.Primary == m.member() || l.fence > rec.Epoch && l.election.timer.Elapsed(m.now) < 3*m.t() {
 			return "ERR this node may hold the shard's authoritative copy of the data"
 		}
 		l.loseRound(lostBecause("the local data is being discarded"), m.t()/4)

@@ -27,7 +27,7 @@ var pure = strings.Fields(`
 	cluster/membership/formation cluster/membership/health cluster/membership/nodelist
 	cluster/membership/outbox cluster/membership/placement cluster/membership/shape
 	cluster/membership/shared cluster/membership/slotplan cluster/membership/tolerance cluster/recovery/cut
-	cluster/recovery/standby cluster/shard cluster/shard/commit cluster/shard/keygroup
+	cluster/recovery/standby cluster/round cluster/shard cluster/shard/commit cluster/shard/keygroup
 	cluster/shard/metadata cluster/shard/progress
 	cluster/shard/route cluster/shard/slots cluster/shard/slots/protocol
 	cluster/tools/manage cluster/sentinel cluster/sim cluster/topology resp resp/command resp/command/dist resp/command/expr

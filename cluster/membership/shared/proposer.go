@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/round"
 )
 
 // Proposal is a requested change.
@@ -34,10 +35,9 @@ type batch struct {
 	edits map[uint64][]Outcome
 
 	ballot       Ballot
-	phase        Op            // Prepare, Accept, or Query once the state is chosen; empty during a backoff
-	attempts     int           // ballots used so far
-	beganAt      time.Duration // of this ballot
-	resendAt     time.Duration // or the end of the backoff
+	phase        Op // Prepare, Accept, or Query once the state is chosen; empty during a backoff
+	timer        round.Timer[time.Duration]
+	retryAt      time.Duration // the end of the backoff
 	quorumAt     time.Duration // when this phase reached a quorum; 0 before
 	replies      map[bus.NodeID]Message
 	highest      Ballot // the highest promise that a reply has reported
@@ -61,7 +61,8 @@ func (b *batch) note(from bus.NodeID, reply Message) {
 }
 
 func (b *batch) enter(phase Op) {
-	b.phase, b.resendAt, b.quorumAt, b.sends, b.replies = phase, 0, 0, 0, map[bus.NodeID]Message{}
+	b.phase, b.quorumAt, b.sends, b.replies = phase, 0, 0, map[bus.NodeID]Message{}
+	b.timer.ResendNow()
 }
 
 func (b *batch) granted(p Member) bool { return b.replies[p.ID].OK }
@@ -92,7 +93,7 @@ func (m *Machine) propose() {
 	case b == nil:
 		return
 	case b.phase == Query:
-	case b.proposals[0].internal && b.attempts > 0 && b.ballot.less(m.register.Promised): // see yieldTurn
+	case b.proposals[0].internal && b.ballot != (Ballot{}) && b.ballot.less(m.register.Promised): // see yieldTurn
 		m.finish(ErrNoQuorum)
 		return
 	case m.now >= b.proposals[0].deadline && len(b.edits) == 0:
@@ -101,9 +102,9 @@ func (m *Machine) propose() {
 	case m.now >= b.proposals[0].deadline:
 		m.finish(ErrInDoubt)
 		return
-	case b.phase == "" && m.now >= b.resendAt:
+	case b.phase == "" && m.now >= b.retryAt:
 		b.ballot = Ballot{max(m.register.Promised.Round, b.highest.Round) + 1, m.view.Self.String()}
-		b.attempts, b.beganAt = b.attempts+1, m.now
+		b.timer.Begin(m.now)
 		m.promise(b.ballot) // saved first, so that a later process cannot reuse the ballot
 		b.enter(Prepare)
 	case b.phase == "":
@@ -127,17 +128,16 @@ func (m *Machine) backOff(b *batch) bool {
 		return false
 	}
 	b.enter("")
-	window := max(m.now-b.beganAt, 10*time.Millisecond) << min(b.attempts, 6)
-	b.resendAt = m.now + time.Duration(m.rng.Int64N(int64(min(window, maxBackoff))))
+	window := b.timer.Lost(2*max(b.timer.Elapsed(m.now), 10*time.Millisecond), maxBackoff)
+	b.retryAt = m.now + time.Duration(m.rng.Int64N(int64(window)))
 	return true
 }
 
 // broadcast sends a request to the online members that need it, and repeats it periodically.
 func (m *Machine) broadcast(b *batch, every time.Duration, done func(Member) bool) {
-	if m.now < b.resendAt {
+	if !b.timer.Resend(m.now, every, 0) {
 		return
 	}
-	b.resendAt = m.now + every
 	b.sends++
 	for _, p := range m.view.Members {
 		if !p.Online || done(p) {
@@ -240,11 +240,12 @@ func (m *Machine) accept(b *batch) {
 	if m.view.jointQuorum(b.state.Voters, b.granted) {
 		m.chosen = b.ballot
 		m.adopt(b.ballot, b.state)
-		b.phase, b.quorumAt, b.resendAt = Query, m.now, m.now+resendEvery
+		b.phase, b.quorumAt = Query, m.now
+		b.timer.Begin(m.now)
 		return
 	}
 	if !m.backOff(b) {
-		m.broadcast(b, transferEvery<<min(b.sends, maxTransferDoublings), b.granted)
+		m.broadcast(b, transferEvery<<min(max(b.sends-1, 0), maxTransferDoublings), b.granted)
 	}
 }
 
