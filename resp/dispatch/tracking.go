@@ -10,9 +10,10 @@ import (
 
 // staleKey is a key that was changed, whose readers are to be told when the unit has ended.
 type staleKey struct {
-	begin, end int // in worker.staleNames; begin -1: a whole database
-	readers    *tracking.Readers
+	begin, end int               // in worker.staleNames; begin -1: a whole database
+	readers    *tracking.Readers // nil if the key concerns only broadcasting clients
 	by         *tracking.Client
+	inScript   bool
 }
 
 // Tracking is what clients that cache have read.
@@ -133,16 +134,13 @@ func (w *worker) noteStale(by *tracking.Client) {
 	}
 	for _, k := range w.txn.Touched(w.tracked) {
 		w.tracked++
-		n := staleKey{begin: -1, by: by}
+		n := staleKey{begin: -1, by: by, inScript: w.ctx.InScript}
 		if k.Expired {
 			n.by = nil
 		}
 		if k.Key != nil {
-			writer := n.by
-			if w.ctx.InScript { // who broadcasts is told of these, as in Redis: it need not know what its script writes
-				writer = nil
-			}
-			if n.readers = w.d.tracking.Changed(k.Key, writer); n.readers == nil {
+			n.readers = w.d.tracking.Changed(k.Key)
+			if n.readers == nil && w.d.tracking.Prefixes() == 0 {
 				continue
 			}
 			n.begin = len(w.staleNames)
@@ -153,13 +151,31 @@ func (w *worker) noteStale(by *tracking.Client) {
 	}
 }
 
+// gatherStale queues the keys that noteStale noted for the broadcasting clients. REQUIRES: stripes held.
+func (w *worker) gatherStale() {
+	if len(w.stale) == 0 || w.d.tracking.Prefixes() == 0 {
+		return
+	}
+	w.d.tracking.Gather(func(yield func([]byte, *tracking.Client) bool) {
+		for _, k := range w.stale {
+			writer := k.by
+			if k.inScript { // as in Redis, NOLOOP does not apply, because a client need not know what its script writes
+				writer = nil
+			}
+			if k.begin >= 0 && !yield(w.staleNames[k.begin:k.end], writer) {
+				return
+			}
+		}
+	})
+}
+
 // tellStale tells the readers of what noteStale noted.
 func (w *worker) tellStale() {
 	flushed := false
 	for _, k := range w.stale {
-		if k.begin >= 0 {
+		if k.readers != nil {
 			w.d.tracking.Tell(w.loop, w.staleNames[k.begin:k.end], k.readers, k.by)
-		} else if !flushed {
+		} else if k.begin < 0 && !flushed {
 			flushed = true
 			w.d.AllStale(w.loop)
 		}

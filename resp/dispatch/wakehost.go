@@ -62,6 +62,7 @@ func (w wakeHost) Extend(slots []slot.Slot) bool {
 }
 
 func (w wakeHost) Unlock() {
+	w.gatherStale()
 	if w.txn.Open() {
 		w.txn.End()
 	}

@@ -7,8 +7,8 @@
 //
 // A client either has the keys it reads remembered (Remember), and is told about each once, or it
 // broadcasts: it names prefixes and is told of every change of a key that begins with one. Changes
-// for the second kind are gathered and sent by Flush, at the end of an event loop's round: a
-// message names all keys of one prefix.
+// for the second kind are collected by Gather, a whole command or transaction at once, and sent by
+// Flush at the end of any event loop's round: a message names all keys of one prefix.
 //
 // # Order
 //
@@ -30,6 +30,7 @@ package tracking
 import (
 	"bytes"
 	"hash/maphash"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -292,11 +293,8 @@ func (t *Table) Remember(from any, c *Client, key []byte) {
 
 // Changed forgets who may have key, because it has changed, and returns them for Tell; nil when
 // there are none. It is called before anybody can read the key again: whoever reads it then is
-// remembered anew. by is who changed it, nil if nobody did (it expired, or was evicted).
-func (t *Table) Changed(key []byte, by *Client) *Readers {
-	if t.prefixes.count.Load() > 0 {
-		t.gather(key, by)
-	}
+// remembered anew.
+func (t *Table) Changed(key []byte) *Readers {
 	i := t.stripeOf(key)
 	st := &t.stripes[i]
 	st.mu.Lock()
@@ -379,21 +377,25 @@ func (t *Table) send(from any, to Receiver, s State, m *Message) {
 	other.Invalidate(from, m)
 }
 
-// gather notes a change for those who broadcast.
-func (t *Table) gather(key []byte, by *Client) {
+// Gather queues the changes of one command or transaction for the broadcasting clients, so that no Flush sends only a part of them.
+// Each change is a key and its writer, which is nil if the key expired or was evicted. The keys must still be locked in the store,
+// because NOLOOP depends on the order of a key's writers.
+func (t *Table) Gather(changes iter.Seq2[[]byte, *Client]) {
 	t.prefixes.Lock()
 	defer t.prefixes.Unlock()
-	for p := range t.prefixes.byName.Matching(key) {
-		if p.changed == nil {
-			p.changed = map[string]*Client{}
-			t.prefixes.pending = append(t.prefixes.pending, p)
-			t.prefixes.dirty.Store(true)
+	for key, by := range changes {
+		for p := range t.prefixes.byName.Matching(key) {
+			if p.changed == nil {
+				p.changed = map[string]*Client{}
+				t.prefixes.pending = append(t.prefixes.pending, p)
+				t.prefixes.dirty.Store(true)
+			}
+			p.changed[string(key)] = by
 		}
-		p.changed[string(key)] = by
 	}
 }
 
-// Flush sends what Changed gathered for those who broadcast.
+// Flush sends what Gather has queued for those who broadcast.
 func (t *Table) Flush(from any) {
 	if !t.prefixes.dirty.Load() {
 		return

@@ -47,7 +47,8 @@ func on() *cacher { return &cacher{state: tracking.State{On: true}, proto: 3} }
 
 // invalidate is what dispatch does about a change.
 func invalidate(t *tracking.Table, key []byte, by *tracking.Client) {
-	if r := t.Changed(key, by); r != nil {
+	t.Gather(func(yield func([]byte, *tracking.Client) bool) { yield(key, by) })
+	if r := t.Changed(key); r != nil {
 		t.Tell(nil, key, r, by)
 	}
 }
@@ -237,7 +238,7 @@ func TestWhoComesAsTheLastGoesIsNotForgotten(t *testing.T) {
 		}
 		<-gone
 		for i := range 500 {
-			require.NotNil(t, table.Changed(fmt.Append(nil, "new", i), nil))
+			require.NotNil(t, table.Changed(fmt.Append(nil, "new", i)))
 		}
 		table.Exit(fresh)
 	}
