@@ -68,6 +68,8 @@ type Options struct {
 	Disk *disk.Watch
 	// Leads and ReplicaReads are those of route.Options. Any goroutine may call them.
 	Leads, ReplicaReads func() bool
+	// GroupCommits returns the number of changes of the key groups, for CLUSTERSCAN. Any goroutine may call it.
+	GroupCommits func() uint64
 
 	// Local reads the data side's report. It is called at least ten times a second.
 	Local func() core.Local

@@ -10,6 +10,7 @@ import (
 	"github.com/sextantdb/sextant/resp/glob"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/feature"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -92,9 +93,35 @@ type scanner struct {
 
 func newScanner() *scanner { return &scanner{origin: scancursor.NewOrigin()} }
 
-func startOf(s slot.Slot) string { return scancursor.Cursor{Slot: s}.String() }
+func startOf(s slot.Slot, groupCommits uint64) string {
+	return scancursor.Cursor{Slot: s, GroupCommits: groupCommits}.String()
+}
 
+// groupCommits returns the count of key group changes that the client's cursor must have. It is 0 over a link, because the endpoint's
+// SCAN keeps its own count. It is also 0 beside release 0.11.0, which drops the count, so that the scan would start over for ever.
+func groupCommits(a *Agent, c *command.Ctx) uint64 {
+	if c.Host.OverLink() || !a.View().Supports(feature.Release012) {
+		return 0
+	}
+	return a.opt.GroupCommits()
+}
+
+// scan starts over after a change of the key groups, which can move keys to a slot that it has passed. It is refused during a change,
+// because other nodes may use the new groups already.
 func (s *scanner) scan(a *Agent, c *command.Ctx) {
+	commits, mark := groupCommits(a, c), c.Out.Len()
+	if c.Txn.Store().HasOtherGroups() {
+		c.Fail(resp.ErrTryAgain)
+		return
+	}
+	s.step(a, c, commits)
+	if c.Err == "" && groupCommits(a, c) != commits { // a whole change has passed, perhaps while the command waited for a stripe
+		c.Out.Truncate(mark)
+		c.Fail(resp.ErrTryAgain)
+	}
+}
+
+func (s *scanner) step(a *Agent, c *command.Ctx, commits uint64) {
 	o, ok := parseScanOptions(c)
 	if !ok {
 		return
@@ -105,10 +132,12 @@ func (s *scanner) scan(a *Agent, c *command.Ctx) {
 		c.Fail("ERR Invalid cursor")
 	case !first && o.slot != anySlot && o.slot != int(cursor.Slot):
 		c.Fail("ERR Cursor slot mismatch with SLOT argument")
-	case o.slot != anySlot && o.matchSlot != anySlot && o.slot != o.matchSlot, only != anySlot && only < int(cursor.Slot):
+	case o.slot != anySlot && o.matchSlot != anySlot && o.slot != o.matchSlot:
 		writeScanPage(c.Out, scancursor.Edge, nil)
-	case first, only > int(cursor.Slot):
-		writeScanPage(c.Out, startOf(slot.Slot(max(only, 0))), nil)
+	case first, cursor.GroupCommits != commits, only > int(cursor.Slot):
+		writeScanPage(c.Out, startOf(slot.Slot(max(only, 0)), commits), nil)
+	case only != anySlot && only < int(cursor.Slot):
+		writeScanPage(c.Out, scancursor.Edge, nil)
 	default:
 		s.page(c, a.routes.Load, &o, cursor, only != anySlot)
 	}
@@ -126,7 +155,7 @@ func (s *scanner) page(c *command.Ctx, current func() *routes, o *scanOptions, c
 		c.Fail(v.Err)
 		return
 	}
-	if data.Hidden(cursor.Slot) || data.HasOtherGroups() && c.Host.OverLink() { // the entry node may know the new groups already
+	if data.Hidden(cursor.Slot) {
 		c.Fail(resp.ErrTryAgain)
 		return
 	}
@@ -148,11 +177,11 @@ func (s *scanner) page(c *command.Ctx, current func() *routes, o *scanOptions, c
 		cursor.Origin, cursor.Slot, cursor.Position = s.origin, slot.Slot(next%slot.Count), next/slot.Count
 		writeScanPage(c.Out, cursor.String(), keys)
 	case migrating:
-		writeScanPage(c.Out, scancursor.Cursor{AtTarget: true, Slot: last}.String(), keys)
+		writeScanPage(c.Out, scancursor.Cursor{AtTarget: true, Slot: last, GroupCommits: cursor.GroupCommits}.String(), keys)
 	case oneSlot || last == slot.Count-1:
 		writeScanPage(c.Out, scancursor.Edge, keys)
 	default:
-		writeScanPage(c.Out, startOf(last+1), keys)
+		writeScanPage(c.Out, startOf(last+1, cursor.GroupCommits), keys)
 	}
 }
 

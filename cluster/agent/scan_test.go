@@ -66,11 +66,11 @@ func TestScanPageSkipsNoSlotThatLeftMeanwhile(t *testing.T) {
 		next   string
 	}{
 		"no change":  {func(_ *store.Store, r *routes) *routes { return r }, scancursor.Edge},
-		"new routes": {func(_ *store.Store, r *routes) *routes { return routesOf(r.View()) }, startOf(first + 1)},
+		"new routes": {func(_ *store.Store, r *routes) *routes { return routesOf(r.View()) }, startOf(first+1, 0)},
 		"hidden slot": {func(s *store.Store, r *routes) *routes {
 			s.Hide(slot.SetOf(slot.Range{First: 200, Last: 200}))
 			return r
-		}, startOf(first + 1)},
+		}, startOf(first+1, 0)},
 	} {
 		data, r, loads := emptyStore(t), routesOf(&topology.View{Owner: new(topology.SlotTable), Nodes: make([]topology.Node, 1)}), 0
 		current := func() *routes {

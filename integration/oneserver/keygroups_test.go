@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/sextantdb/sextant/integration/proc"
+	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -249,4 +250,35 @@ func TestScanFindsTheKeysThatMoveBehindItsCursor(t *testing.T) {
 		localCursor = scan(target, localCursor, local)
 	}
 	require.Equal(t, []int{jobCount, jobCount}, []int{len(all), len(local)})
+}
+
+func TestClusterScanReturnsTheKeysThatAGroupMoves(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 0)
+	writeJobs(c.at(0))
+	c.AwaitAll("has this release's feature level", func(n *proc.Node) bool { return strings.Contains(n.Do("CLUSTER", "INFO"), "cluster_feature_level:6") })
+	page := func(cursor string) (reply resp.Value) {
+		c.Await("a page of the scan", func() bool {
+			return slices.ContainsFunc(c.Nodes, func(n *proc.Node) bool {
+				reply = n.Send([]string{"CLUSTERSCAN", cursor, "COUNT", "50"})[0]
+				return reply.Err() == nil
+			})
+		})
+		return reply
+	}
+	seen, added := map[string]bool{}, false
+	for cursor, pages := "0", 0; pages == 0 || cursor != "0"; pages++ {
+		require.Less(t, pages, 200)
+		reply := page(cursor)
+		cursor = reply.Elems[0].Text()
+		for _, key := range reply.Elems[1].Texts() {
+			seen[key] = true
+		}
+		if !added && slot.OfString(cursor) > slot.OfString("b") && cursor != "0" {
+			c.at(0).Must("KEYGROUP", "ADD", "b", "job:")
+			added = true
+		}
+	}
+	require.True(t, added)
+	require.Equal(t, jobCount, len(seen))
 }

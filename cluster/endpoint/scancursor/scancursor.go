@@ -15,8 +15,9 @@ import (
 const Edge = "0"
 
 const (
-	noOrigin = "0"
-	atTarget = "m" // origins are upper case
+	noOrigin    = "0"
+	atTarget    = "m" // origins are upper case
+	commitsMark = "."
 
 	// A numeric cursor has, from its low bits on: the slot, AtTarget, the first shortOrigin digits of the origin, and the position.
 	targetShift   = 14
@@ -28,7 +29,7 @@ const (
 	originDigits  = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"
 )
 
-// Cursor is written as origin-{tag}-position. Clients route it like a key, by its hash tag.
+// Cursor is written as origin.commits-{tag}-position, without a count of 0. Clients route it like a key, by its hash tag.
 type Cursor struct {
 	// Origin names the process for which Position is valid, and is empty at the start of a slot.
 	Origin string
@@ -36,6 +37,8 @@ type Cursor struct {
 	AtTarget bool
 	Slot     slot.Slot
 	Position uint64
+	// GroupCommits is the number of changes of the key groups when the scan began. It is not part of the Number; see Stamp.
+	GroupCommits uint64
 }
 
 // NewOrigin returns the name of a process.
@@ -53,6 +56,9 @@ func (c Cursor) String() string {
 	} else if origin == "" {
 		origin = noOrigin
 	}
+	if c.GroupCommits != 0 {
+		origin += commitsMark + strconv.FormatUint(c.GroupCommits, 10)
+	}
 	return origin + "-{" + slotTags()[c.Slot] + "}-" + strconv.FormatUint(c.Position, 10)
 }
 
@@ -63,6 +69,8 @@ func Parse(word []byte) (c Cursor, ok bool) {
 	if !ok {
 		return Cursor{}, false
 	}
+	origin, commits, _ := strings.Cut(origin, commitsMark)
+	c.GroupCommits, _ = strconv.ParseUint(commits, 10, 64) // any text may precede the tag, as in Valkey
 	if origin != noOrigin {
 		c.Origin, c.AtTarget = strings.CutPrefix(origin, atTarget)
 	}

@@ -40,6 +40,10 @@ func (c *Mode) agentOptions() agent.Options {
 		OwnAddress: func(ip string, cport int) bool { return c.wire.listensOn(net.ParseIP(ip), cport) },
 		Role:       func(r core.RoleChange) { c.Shard.Step(shard.Role(r)) },
 		Pause:      func(p core.Pause) { c.Shard.Step(shard.Pause(p)) },
+		GroupCommits: func() uint64 {
+			count, _ := c.groups.Commits()
+			return count
+		},
 		Fatal: func(err error) {
 			c.Log.Warn("The cluster state cannot be saved: {error}. Exiting.", zap.Error(err))
 			c.Exit(1)
