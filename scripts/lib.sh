@@ -142,6 +142,9 @@ install_python_apps() {
     redisvl==0.30.0 langchain-redis==0.2.6 langgraph==1.3.7 langgraph-checkpoint-redis==0.5.2
 }
 
+# install_arq provides arq-python, a Python of its own, because arq needs redis-py 5.
+install_arq() { python_tool arq-python "$default_python" arq==0.28.0; }
+
 # install_laravel provides laravel-php, a PHP that finds Laravel and Predis.
 install_laravel() {
   local php=$tools/php-cli/root/usr laravel=$tools/php-laravel-framework/root/usr options extension
@@ -175,7 +178,7 @@ install_apps() {
   queues+=:$NODE_PATH
   npm_tool redis-om@0.4.7 redis@4.7 @langchain/core@1 @langchain/redis@1.1 @langchain/langgraph-checkpoint-redis@1 || return 1
   NODE_PATH+=:$queues
-  install_laravel && install_nchan && install_python_apps && install_java && install_rust_app || return 1
+  install_laravel && install_nchan && install_python_apps && install_arq && install_java && install_rust_app || return 1
   # sidekiq-ruby is a Ruby that finds Sidekiq. Debian's has absolute load paths, so an unpacked one needs them replaced.
   debian_tool ruby-sidekiq sidekiq-ruby || return 1
   # shellcheck disable=SC2016 # the wrapper expands PATH

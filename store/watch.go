@@ -87,6 +87,9 @@ func (t *Txn) Unwatch(w *Watch) {
 // Slot is the slot of the watched key: EXEC locks it together with its keys' slots.
 func (w *Watch) Slot() slot.Slot { return w.slot }
 
+// Existed reports whether the key existed when the watch began.
+func (w *Watch) Existed() bool { return w.alive }
+
 // Key is the watched key (WATCH of the same key twice is one watch).
 func (w *Watch) Key() string {
 	if w.rec == nil {

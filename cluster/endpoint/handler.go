@@ -45,6 +45,7 @@ type Watch struct {
 	Link *Link
 
 	asking bool // the owner redirected the WATCH with ASK
+	absent bool // the owner reported that none of the keys of that WATCH existed
 }
 
 // Strategy is the part of a table entry that selects a Handler.

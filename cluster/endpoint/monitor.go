@@ -36,6 +36,8 @@ type Data interface {
 	Position() replicas.Position
 	// Groups returns a number that changes with the key groups, and whether keys may be changing their slots.
 	Groups() (epoch uint32, changing bool)
+	// Ambiguous reports whether a change of the key groups is giving a key another slot.
+	Ambiguous(key []byte) bool
 	// ReplicaReads reports whether the consistency mode lets replicas serve reads.
 	ReplicaReads() bool
 }

@@ -113,7 +113,9 @@ func (c *conn) exec(cmd *command.Command, argv [][]byte) {
 	case refusal != "":
 		c.reject(cmd, argv, refusal)
 		return
-	case len(u.Watches) > 0 || selects || spans && !l.single && !u.fitsOneShard(l.view):
+	case len(u.Watches) > 0:
+		h = e.forwardWatched
+	case selects || spans && !l.single && !u.fitsOneShard(l.view):
 		h = e.forwardUnit
 	default:
 		c.forwardExec(cmd, argv, u, read)
@@ -123,8 +125,12 @@ func (c *conn) exec(cmd *command.Command, argv [][]byte) {
 		return
 	}
 	if slices.ContainsFunc(u.Watches, func(w Watch) bool { return w.Link.link.closed }) {
+		reply := nullArray(c.sess.Proto())
+		if u.createsIfAbsent() {
+			reply = errorReply(errWatchedKeyMoved)
+		}
 		c.dropWatches()
-		c.endMulti(cmd, nullArray(c.sess.Proto()))
+		c.endMulti(cmd, reply)
 		return
 	}
 	silent, caching := c.entry.Accept(cmd)
@@ -206,15 +212,14 @@ func (e *Endpoint) hasOneShard() bool {
 	return v.Size == 1
 }
 
-// execWatched runs a transaction on the link that holds its watches. If the keys have moved since, the transaction fails as if they
-// had changed.
+// execWatched runs a transaction on the link that holds its watches. If the keys have moved since, the error is ErrWatchLost.
 func execWatched(ctx context.Context, c *Client, u *Unit) (Reply, error) {
 	first := u.Watches[0]
 	a := c.prepare(u.Call())
 	a.link = first.Link.link
 	for _, w := range u.Watches {
 		if w.Link.link != a.link {
-			return nullArray(c.proto), nil
+			return nil, ErrWatchLost
 		}
 	}
 	if first.asking {
@@ -231,7 +236,7 @@ func execWatched(ctx context.Context, c *Client, u *Unit) (Reply, error) {
 	case c.Abandoned(ctx):
 		return nil, errDropped
 	case c.loop.e.mayRetry(res.reason):
-		return nullArray(c.proto), nil
+		return nil, ErrWatchLost
 	}
 	return nil, resp.ErrExecAbortBecause(res.reason)
 }
@@ -253,10 +258,11 @@ func watch(ctx context.Context, c *Client, u *Unit, out *resp.Writer) error {
 		if err != nil {
 			return err
 		}
+		absent := string(res.reply) == "+"+command.WatchedAbsent+"\r\n"
 		c.loop.events.Post(func() {
 			for _, key := range bySlot[s] {
 				link := &Link{client: c, node: res.link.peer.node.ID, link: res.link}
-				c.conn.addWatch(Watch{DB: c.DB(), Key: key, Slot: s, Link: link, asking: res.asking})
+				c.conn.addWatch(Watch{DB: c.DB(), Key: key, Slot: s, Link: link, asking: res.asking, absent: absent})
 			}
 		})
 	}

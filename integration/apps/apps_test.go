@@ -65,6 +65,8 @@ var applications = []application{
 	{"celery", "celery", popped, []string{"python3", "-c", "import celery, redis"}, []string{"python3", "celery_app.py"},
 		[]string{"python3", "-m", "celery", "-A", "celery_app", "worker"}},
 	{"rq", "rq", popped, []string{"python3", "-c", "import rq"}, []string{"python3", "rq_app.py"}, []string{"python3", "-m", "rq.cli", "worker"}},
+	{"arq", "", atLeastOnce, []string{"arq-python", "-c", "import arq"}, []string{"arq-python", "arq_app.py"},
+		[]string{"arq-python", "-m", "arq", "arq_app.WorkerSettings"}},
 	pythonApplication("django", "", stored, "django"),
 	{"dramatiq", "dramatiq", popped, []string{"python3", "-c", "import dramatiq"}, []string{"python3", "dramatiq_app.py"},
 		[]string{"python3", "-m", "dramatiq", "dramatiq_app", "--processes", "1"}},

@@ -118,6 +118,9 @@ func (c *Ctx) Help(lines ...string) {
 	c.Out.Simple("    Print this help.")
 }
 
+// WatchedAbsent replaces OK as the reply to a WATCH over an endpoint's link, if none of the newly watched keys exists.
+const WatchedAbsent = "ABSENT"
+
 // DropWatches ends all watches of the session, giving each back to the store, and forgets
 // that one of them had changed. REQUIRES: the stripes of the watched keys are held (flag
 // Watched).

@@ -118,17 +118,24 @@ func watch(c *command.Ctx) {
 		c.Fail(command.ErrClientState)
 		return
 	}
-	c.Out.OK()
 	if c.Sess.Has(session.DirtyCAS) {
+		c.Out.OK()
 		return // EXEC will refuse whatever else happens
 	}
+	absent := true
 	for _, key := range c.Argv[1:] {
 		if !c.Sess.IsWatching(c.Txn.DB(), key) { // the first WATCH of a key counts
 			w := &store.Watch{}
 			c.Txn.Watch(key, w)
 			c.Sess.AddWatch(session.Watch{DB: c.Txn.DB(), Key: bytes.Clone(key), Seen: w})
+			absent = absent && !w.Existed()
 		}
 	}
+	if absent && c.Host.OverLink() {
+		c.Out.Simple(command.WatchedAbsent)
+		return
+	}
+	c.Out.OK()
 }
 
 func unwatch(c *command.Ctx) {

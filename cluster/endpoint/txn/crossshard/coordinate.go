@@ -26,6 +26,9 @@ import (
 // ErrInDoubt means that a unit may have taken effect, or that it has and its reply was lost.
 var ErrInDoubt = errors.New("the result of a cross-shard transaction is unknown")
 
+// ErrWatchLost means that a transaction did not run, because a watched slot has moved or the connection with its watch is lost.
+var ErrWatchLost = errors.New("a watch is no longer on the owner of its slot")
+
 const (
 	errUnavailable resp.Error = "CLUSTERDOWN A shard of this cross-shard command is unavailable"
 )
@@ -70,7 +73,7 @@ type Client interface {
 	Unblocked() (done <-chan struct{}, withError func() bool)
 }
 
-// Serve runs r and returns its reply. The error is a resp.Error if r had no effect. ctx ends when the client leaves.
+// Serve runs r and returns its reply. The error is a resp.Error or ErrWatchLost if r had no effect. ctx ends when the client leaves.
 func (s *Service) Serve(ctx context.Context, r *Request) ([]byte, error) {
 	if !s.running.enter() {
 		return nil, errUnavailable
@@ -135,6 +138,9 @@ func (s *Service) execute(ctx context.Context, r *Request, p *plan.Plan) ([]byte
 	case txn.Lost:
 		return nil, ErrInDoubt
 	case txn.Changed:
+		if res.Err == ErrWatchLost.Error() {
+			return nil, ErrWatchLost
+		}
 		return nullArray(r.Proto), nil
 	case txn.Failed:
 		if resp.Error(res.Err) == resp.ErrOOM && !r.Full && !r.Multi && r.Commands[0].Cmd.Flags&command.RunsScript != 0 {
@@ -461,15 +467,16 @@ func (n *network) Call(node string, r *txn.Request, timeout time.Duration, done 
 
 // sendWatched sends a Hold on the connection that has the watches. A watch fails if its slot has moved or its connection is lost.
 func (n *network) sendWatched(to bus.NodeID, r *txn.Request, timeout time.Duration) txn.Response {
+	lost := txn.Response{Status: txn.Changed, Err: ErrWatchLost.Error()}
 	i := slices.IndexFunc(n.Watches, func(w Watch) bool { return w.Node == to })
 	if i < 0 || slices.ContainsFunc(n.Watches, func(w Watch) bool { return w.Node != to && slices.Contains(r.Lock.Watched, w.Slot) }) {
-		return txn.Response{Status: txn.Changed}
+		return lost
 	}
 	ctx, cancel := context.WithTimeout(n.s.lifetime, timeout)
 	defer cancel()
 	d := n.Watches[i].Send(ctx, stepCommand(r))
 	if d.NotRun {
-		return txn.Response{Status: txn.Changed}
+		return lost
 	}
 	return d.response(r)
 }

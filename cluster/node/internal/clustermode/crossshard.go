@@ -218,6 +218,9 @@ func (h crossSlotHandler) serve(ctx context.Context, c *endpoint.Client, u *endp
 	}
 	began := time.Now()
 	reply, err := h.service.Serve(ctx, r)
+	if errors.Is(err, crossshard.ErrWatchLost) {
+		err = endpoint.ErrWatchLost
+	}
 	err = h.adviseGroup(&r.Request, time.Since(began), err)
 	c.LogDenials(r.Denied)
 	out.Raw(reply)

@@ -111,6 +111,8 @@ func (o *ownCopy) Groups() (epoch uint32, changing bool) {
 	return o.store.GroupsEpoch(), changing
 }
 
+func (o *ownCopy) Ambiguous(key []byte) bool { return o.store.Ambiguous(key) }
+
 func (o *ownCopy) ReplicaReads() bool { return allowsReplicaReads(o.cfg.Now()) }
 
 // singleShard reports whether a unit of an endpoint client may use any keys. An export copies the effects on some slots only, so
