@@ -113,6 +113,7 @@ func (c *conn) request(argv [][]byte) {
 	switch p := c.planOf(cmd, argv); {
 	case p.place == nowhere:
 		c.reject(cmd, argv, p.refusal)
+	case cmd.Dist.Script == dist.ByDigest && !c.awaitScript(argv[1]):
 	case p.counting != countsNowhere && !c.awaitCounts(p.counting, c.sess.Any(session.Multi)):
 	case c.sess.Any(session.Multi) && cmd.Flags&command.InMulti == 0:
 		silent, _ := c.entry.Accept(cmd)

@@ -76,6 +76,8 @@ type Deps struct {
 	ShardChannels func() []string
 	// Script returns the text of a script in this node's own cache.
 	Script func(digest []byte) (body string, cached bool)
+	// CopyingScripts reports whether this node has just started, and may still get scripts from other members. ScriptsCopied follows.
+	CopyingScripts func() bool
 	// NodeUser returns masteruser.
 	NodeUser  func() string
 	Databases int

@@ -90,6 +90,8 @@ type loop struct {
 	ticking  bool
 	counts   [countsAnywhere + 1]countsFetch
 
+	awaitingScripts []*conn // see awaitScript
+
 	copies copyTable
 	reads  struct{ local, replica, primary stat.Counter } // of the reader port; any goroutine may load them
 

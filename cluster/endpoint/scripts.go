@@ -98,6 +98,33 @@ func (e *Endpoint) CachedScript(digest []byte) (body string, cached bool) {
 	return e.deps.Script(digest)
 }
 
+// awaitScript reports whether the current request may proceed. If its script may yet be copied to this node, the request is passed again
+// later, because the owner may have just started too.
+func (c *conn) awaitScript(digest []byte) bool {
+	l := c.loop
+	if !l.e.deps.CopyingScripts() || l.e.scripts.find(digest) != nil {
+		return true
+	}
+	if c.awaitQueue() {
+		l.awaitingScripts = append(l.awaitingScripts, c)
+		c.postpone(-1, true)
+		c.setOwed(true)
+	}
+	return false
+}
+
+// ScriptsCopied resumes the clients that wait while Deps.CopyingScripts is true. Any goroutine.
+func (e *Endpoint) ScriptsCopied() {
+	for _, l := range e.loops {
+		l.events.Post(func() {
+			for _, c := range l.awaitingScripts {
+				c.retryRequest()
+			}
+			l.awaitingScripts = nil
+		})
+	}
+}
+
 func (s *scriptCache) flush() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -188,3 +188,28 @@ func TestEntryNodeSuppliesEvictedScripts(t *testing.T) {
 	require.Regexp(t, "^-ERR", ask(t, conn, "EVAL", "return (", 1, "b"))
 	require.Regexp(t, "^-NOSCRIPT", ask(t, conn, "EVALSHA", lua.Digest([]byte("return (")), 1, "b"))
 }
+
+func TestLoadedScriptsSurviveARollingRestart(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 0)
+	digest := c.at(0).Must("SCRIPT", "LOAD", "return 'loaded'")
+	hasScript := func(n *proc.Node) bool { return n.Do("SCRIPT", "EXISTS", digest) == "[1]" }
+	for _, n := range c.Nodes {
+		n.Restart()
+		c.AwaitReady()
+		c.AwaitAll("has the script", hasScript)
+	}
+
+	t.Log("a call waits while the entry node, which owns its key, has no answer from the others")
+	c.Nodes[0].Stop()
+	c.Nodes[1].Must("CLIENT", "PAUSE", 2000, "ALL")
+	c.Nodes[2].Must("CLIENT", "PAUSE", 2000, "ALL")
+	c.Nodes[0].Start()
+	c.at(0).MustRetry("GET", "b")
+	require.Equal(t, "loaded", c.at(0).Do("EVALSHA", digest, 1, "b"))
+	c.AwaitReady()
+
+	t.Log("a new member gets the script")
+	c.Tool("add-node", c.newNode().Start().Addr(), c.Nodes[0].Addr(), "--yes")
+	c.AwaitAll("has the script", hasScript)
+}

@@ -1,8 +1,10 @@
 package lua
 
 import (
+	"cmp"
 	"container/list"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -57,6 +59,7 @@ type Engine struct {
 	codeBytes        int64              // of the scripts among it
 	libraryCodeBytes int64              // of the libraries among it
 	evicted          int64
+	loads            uint64  // counts the calls of SCRIPT LOAD
 	pools            [2]pool // machines for scripts, and for functions
 	made             int32   // machines so far: each has a sequence of random numbers of its own, the first Redis'
 
@@ -144,10 +147,48 @@ func (e *Engine) Find(sha []byte) *Script {
 
 // Compile returns the script with this text, from the cache or new. load: it came by SCRIPT LOAD.
 func (e *Engine) Compile(body []byte, load bool) (*Script, resp.Error) {
-	if load {
-		return e.add(body, nil)
+	if !load {
+		return e.add(body, &e.evaluated)
 	}
-	return e.add(body, &e.evaluated)
+	s, err := e.add(body, nil)
+	if s != nil {
+		e.mu.Lock()
+		e.loads++
+		s.loadedAt = e.loads
+		e.mu.Unlock()
+	}
+	return s, err
+}
+
+// IsLoaded reports whether the script with this lower-case digest came by SCRIPT LOAD.
+func (e *Engine) IsLoaded(sha string) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	s := e.scripts[sha]
+	return s != nil && s.loadedAt != 0
+}
+
+// Loaded returns the digests of the scripts of SCRIPT LOAD that fit in maxBytes, beginning with the one that was loaded last.
+func (e *Engine) Loaded(maxBytes int64) (digests []string) {
+	type entry struct {
+		script   *Script
+		loadedAt uint64
+	}
+	var loaded []entry
+	e.mu.Lock()
+	for _, s := range e.scripts {
+		if s.loadedAt != 0 {
+			loaded = append(loaded, entry{s, s.loadedAt})
+		}
+	}
+	e.mu.Unlock()
+	slices.SortFunc(loaded, func(a, b entry) int { return cmp.Compare(b.loadedAt, a.loadedAt) })
+	for _, next := range loaded {
+		if size := next.script.bytes(); size <= maxBytes {
+			digests, maxBytes = append(digests, next.script.SHA), maxBytes-size
+		}
+	}
+	return digests
 }
 
 // CompileReused is Compile for a script that a client has sent to another node with EVAL, and now calls by its digest. Only other such

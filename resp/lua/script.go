@@ -62,6 +62,7 @@ type Script struct {
 	// Guarded by Engine.mu.
 	lru        *scriptLRU // nil after SCRIPT LOAD, whose scripts are never evicted
 	prev, next *Script    // in lru
+	loadedAt   uint64     // Engine.loads at its last SCRIPT LOAD, or 0
 }
 
 // Strays reports whether the script touched slots other than that of its keys.

@@ -15,7 +15,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/topology"
-	"github.com/sextantdb/sextant/resp/lua"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/journal"
 )
@@ -25,7 +24,7 @@ const minDrainTime = 2 * time.Second
 
 // newEndpoint returns the entry side of the cluster endpoint. Every cluster node has one, whether or not it listens for clients.
 func newEndpoint(
-	e host.Env, a *clusterAgent, dialer memberDialer, mayForward func() bool, relay func() *relay, data endpoint.Data, scripts *lua.Engine,
+	e host.Env, a *clusterAgent, dialer memberDialer, mayForward func() bool, relay func() *relay, data endpoint.Data, copier *scriptCopier,
 ) *endpoint.Endpoint {
 	return endpoint.New(endpoint.Deps{
 		View:     func() *topology.View { return a.View() }, // the agent is not open yet
@@ -51,17 +50,18 @@ func newEndpoint(
 			})
 		},
 		Script: func(digest []byte) (string, bool) {
-			if s := scripts.Find(digest); s != nil {
+			if s := copier.scripts.Find(digest); s != nil {
 				return s.Body, true
 			}
 			return "", false
 		},
-		Mono:      func() time.Duration { return time.Duration(agent.BootTime()) },
-		Groups:    a.groups,
-		Ports:     EndpointPorts(e.Config.Now()),
-		Data:      data,
-		NodeUser:  func() string { return e.Config.Now().MasterUser },
-		Databases: int(e.Config.Now().Databases),
+		CopyingScripts: copier.isCopying,
+		Mono:           func() time.Duration { return time.Duration(agent.BootTime()) },
+		Groups:         a.groups,
+		Ports:          EndpointPorts(e.Config.Now()),
+		Data:           data,
+		NodeUser:       func() string { return e.Config.Now().MasterUser },
+		Databases:      int(e.Config.Now().Databases),
 		LinkFailed: func(node *topology.Node, err error) {
 			e.Log.Warn("The endpoint cannot open a link to node {peer}: {error}", zap.Stringer("peer", node.ID), zap.Error(err))
 		},

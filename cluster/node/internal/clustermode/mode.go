@@ -84,6 +84,7 @@ type Mode struct {
 	tickets    *identity.Tickets
 	shared     *sharedState
 	endpoint   *endpoint.Endpoint // exists whether or not it listens for clients
+	scriptCopy *scriptCopier
 	dials      *dialFailures
 	relay      *relay
 	crossShard *crossshard.Service
@@ -124,7 +125,10 @@ func New(d Deps) (*Mode, error) {
 	dialer := memberDialer{d.Config, d.TLS, c.tickets, c.dials}
 	c.shared = newSharedState(d.Env, d.SavedShared, a, pubLinks{c.wire}, d.Shard.Filling)
 	data := &ownCopy{d.Config, d.Store, d.Repl.Stream, c.servesReaders}
-	c.endpoint = newEndpoint(d.Env, a, dialer, c.shared.mayForward, func() *relay { return c.relay }, data, d.Scripts)
+	c.scriptCopy = &scriptCopier{
+		scripts: d.Scripts, view: a.nextView.Load, dialer: dialer, resume: func() { c.endpoint.ScriptsCopied() }, wake: make(chan struct{}, 1),
+	}
+	c.endpoint = newEndpoint(d.Env, a, dialer, c.shared.mayForward, func() *relay { return c.relay }, data, c.scriptCopy)
 	c.relay = newRelay(a, pubLinks{c.wire}, d.Shard, c.endpoint, c.shared.receive, c.tickets)
 	c.crossShard = crossshard.New(&crossShardNode{
 		cfg: d.Config, agent: a, commits: d.Commits, scripts: d.Scripts, endpoint: c.endpoint,
@@ -247,6 +251,7 @@ func (c *Mode) Start() {
 	c.agent.Start(c.wire)
 	c.wire.serve()
 	c.Spawn(c.shared.replicate)
+	c.Spawn(func() { c.scriptCopy.run(c.Quit) })
 	c.Spawn(func() { c.relay.census.Run(c.Quit) })
 }
 

@@ -67,6 +67,7 @@ func (c *Mode) takeView(v *topology.View) {
 	c.endpoint.SetView(v)
 	c.endpoint.NoteMembership(v)
 	c.shared.viewChanged()
+	c.scriptCopy.viewChanged()
 }
 
 // reroute notes that slots may have another owner. It is called on the agent's loop.
