@@ -378,6 +378,8 @@ type Stat struct {
 	// the shard's last move of slots or key groups, and the end of any file that the primary has.
 	Cache  bool
 	Needed Position
+	// Standing is true while the node runs a round of an election. The voters keep their promises to it meanwhile.
+	Standing bool
 }
 
 // Position returns where the copy ends.

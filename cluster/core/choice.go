@@ -50,7 +50,7 @@ type rankedCopy struct {
 	recent   bool // see bus.Stat.Recent
 
 	mayReturn bool // the node is silent, but for less time than surveyor.waitLimit
-	hadTurn   bool // the node could have won for the time of surveyor.turn, and has not
+	hadTurn   bool // the node could have won for T, and has not
 
 	// These fields explain a wait to the operator; see wait.go. givesUp also reads exit.
 	damaged, servable bool

@@ -36,7 +36,6 @@ type election struct {
 	phase  phase
 	epoch  uint64
 	reason bus.VoteReason
-	opened Mono // start of the round
 	timer  round.Timer[Mono]
 
 	confirmation confirmation
@@ -46,8 +45,7 @@ type election struct {
 	waits []Mono // when a voter that refused may be asked again; 0 if it has not refused
 	nacks []bool // the voter has rejected this phase for good
 
-	startAt   Mono // when the next round starts; 0 if this node does not stand
-	yieldedAt Mono // when startAt was last postponed for another candidate
+	startAt Mono // when the next round starts; 0 if this node does not stand
 
 	unchanged uint64 // RoleChange.Unchanged of the election under way or last won
 }
@@ -239,20 +237,13 @@ func (l *leader) considerBump(rec *bus.Rec) {
 	}
 }
 
-// yieldToCandidate postpones this node's candidacy after it has voted for another node of its shard, because a round in
-// a higher epoch would revoke that vote. It does so at most once in T/2, so that candidates that cannot win do not keep
-// this node from standing.
-func (l *leader) yieldToCandidate() {
-	if e := &l.election; e.phase == idle && e.startAt != 0 && l.now-e.yieldedAt > l.t()/2 {
-		e.yieldedAt, e.startAt = l.now, max(e.startAt, l.now+2*l.retryEvery())
-	}
-}
-
 // startRound requests votes for a new epoch.
 func (l *leader) startRound(rec *bus.Rec, reason bus.VoteReason) {
 	e, voters := &l.election, l.chosen.voters
 	e.phase, e.reason, e.epoch = voting, reason, max(l.epoch, l.fence, rec.Epoch)+1
-	e.opened = l.now
+	if automatic(reason) {
+		e.epoch += l.rivalsPreempted()
+	}
 	e.timer.Begin(l.now)
 	e.confirmation = confirmation{}
 	e.votes, e.waits, e.nacks = make([]*bus.VoteAck, len(voters)), make([]Mono, len(voters)), make([]bool, len(voters))
@@ -261,6 +252,18 @@ func (l *leader) startRound(rec *bus.Rec, reason bus.VoteReason) {
 	for _, v := range voters {
 		l.requestVote(v, rec)
 	}
+}
+
+// rivalsPreempted counts the running nodes of the shard that this one would preempt. It skips that many epochs, because candidates that
+// request the same epoch cannot preempt each other, and on slow disks no random pause keeps their requests apart.
+func (l *leader) rivalsPreempted() (n uint64) {
+	own := contender{l.self, l.data.stat().Position()}
+	for _, p := range l.members.nodes {
+		if p != l.me && l.live.reportsCopy(p, l.shard()) && own.preempts(contender{p.row.ID, p.stat.Position()}) {
+			n++
+		}
+	}
+	return n
 }
 
 func (l *leader) resendVoteRequests(rec *bus.Rec) {
@@ -305,7 +308,7 @@ func (l *leader) loseRound(why electionLoss, wait Mono) {
 		wait = l.retryEvery() + l.rng.upTo(e.timer.Lost(l.retryEvery(), 8*l.retryEvery()))
 	}
 	l.abandonRound()
-	l.survey.noteRound(l.now-e.opened, keepMeasuredRound)
+	l.out.toVoters(&bus.Ping{Reply: true, Stat: l.stat()}) // they need not keep their promises any longer
 	e.startAt = l.now + wait
 	l.out.emit(electionLostEvent(l.self, e.epoch, why, wait))
 	l.out.refuse("election", fmt.Sprintf("epoch=%d,%s", e.epoch, why.info))
@@ -335,7 +338,11 @@ func (l *leader) onVoteWait(i int, b *bus.VoteWait, rec *bus.Rec) leaderResult {
 		wait = min(wait, l.retryEvery()) // the voter is about to learn of the restart, which ends the lease
 	}
 	l.election.waits[i] = l.now + wait
-	if l.roundIsLost() {
+	switch {
+	case !l.roundIsLost():
+	case why == promiseKept: // the other candidate may have lost its round too
+		l.loseRound(lostByRule(why), 0)
+	default:
 		l.loseRound(lostByRule(why), l.timeToQuorum())
 	}
 	if why == rolledBack && l.data.resumed && l.data.report.Offset < b.Offset {

@@ -18,6 +18,7 @@ const (
 	voterRestarted      RefusalCode = "voter-started-lately"
 	slotsUndecided      RefusalCode = "slots-may-have-left"
 	failoverForced      RefusalCode = "forced-failover"
+	promiseKept         RefusalCode = "promised-to-another"
 	shardHasRecord      RefusalCode = "shard-has-a-record"
 	notSurveyed         RefusalCode = "candidate-did-not-survey"
 	releaseOutdated     RefusalCode = "release-is-outdated"
@@ -40,6 +41,7 @@ var refusalTexts = map[RefusalCode]struct{ text, number string }{
 	voterRestarted:      {"a restarted voter is waiting for earlier leases to expire", "%d ms left"},
 	slotsUndecided:      {"a slot reassignment is undecided", "slot map version %d"},
 	failoverForced:      {"a forced failover is in progress", "epoch %d"},
+	promiseKept:         {"another candidate's round is running", "epoch %d"},
 	shardHasRecord:      {"the shard has already elected a primary", "epoch %d"},
 	notSurveyed:         {"the candidate has not compared the copies; forget the members that run an old release", ""},
 	releaseOutdated:     {"the primary has held a lease since it agreed to the handover", "epoch %d"},

@@ -1,6 +1,10 @@
 package core
 
-import "github.com/sextantdb/sextant/bus"
+import (
+	"cmp"
+
+	"github.com/sextantdb/sextant/bus"
+)
 
 // This file decides whether a voter may vote for a candidate. It changes no state.
 
@@ -33,6 +37,8 @@ func (v *voter) judgeVote(p *peer, r *shardRegister, b *bus.VoteReq) *voteRefusa
 		return &voteRefusal{why: shardHasRecord, wait: v.t(), num: int64(r.Rec.Epoch)}
 	case automatic(b.Reason) && r.Rec.Epoch < r.Promised && r.reservedUntil > v.now:
 		return &voteRefusal{why: failoverForced, wait: r.reservedUntil - v.now, num: int64(r.Promised)}
+	case automatic(b.Reason) && v.keepsPromise(r, p, &b.Stat):
+		return &voteRefusal{why: promiseKept, wait: v.retryEvery(), num: int64(r.Promised)}
 	case automatic(b.Reason) && v.belowFloor(r, p, &b.Stat):
 		return &voteRefusal{why: rolledBack, wait: v.t() / 4, num: r.floor}
 	case automatic(b.Reason) && !b.Surveyed:
@@ -43,6 +49,30 @@ func (v *voter) judgeVote(p *peer, r *shardRegister, b *bus.VoteReq) *voteRefusa
 		return &voteRefusal{why: releaseOutdated, wait: v.t() / 4, num: int64(r.leaseEpoch)}
 	}
 	return nil
+}
+
+// keepsPromise reports whether the last promise holds back the candidate p. On slow disks, two candidates would otherwise keep revoking
+// each other's promises. It does so for a limited time, and only while its own candidate is responsive and has not ended its round.
+// It does not hold back a candidate that preempts the other, which settles a split vote.
+func (v *voter) keepsPromise(r *shardRegister, p *peer, stat *bus.Stat) bool {
+	holder := v.members.find(r.votedFor.ID)
+	if holder == nil || holder == p || holder.boot != r.votedBootID || !v.live.responsive(holder.row.ID) {
+		return false
+	}
+	standing := holder.stat.Standing || holder.statAt < r.votedAt
+	preempted := contender{p.row.ID, stat.Position()}.preempts(contender{holder.row.ID, r.votedPosition})
+	return standing && !preempted && !r.kept.Expired(v.now, v.t())
+}
+
+// contender is what orders two candidates whose rounds overlap.
+type contender struct {
+	id       bus.NodeID
+	position bus.Position
+}
+
+// preempts reports whether c has the higher position, or the same one and the lower ID.
+func (c contender) preempts(o contender) bool {
+	return cmp.Or(c.position.Compare(o.position), o.id.Compare(c.id)) > 0
 }
 
 // hasPriority reports whether an operator's candidate suspends the primary's lease and holds back automatic candidates. In strict mode

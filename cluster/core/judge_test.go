@@ -63,3 +63,46 @@ func TestWinnerOfAForcedElectionMayRaiseItsEpoch(t *testing.T) {
 		require.Equal(t, granted, v.judgeVote(p, r, request) == nil)
 	}
 }
+
+func TestVoterKeepsItsPromise(t *testing.T) {
+	// request reports whether p gets a promise for the next epoch.
+	request := func(f voterFixture, p *peer, offset int64) bool {
+		f.r.leaseUntil, f.r.quarantineUntil = 0, 0
+		for _, q := range f.members.nodes {
+			q.ownAt = f.now
+		}
+		p.noteStat(bus.Stat{Offset: offset, Standing: true}, f.now)
+		vote := &bus.VoteReq{Shard: f.r.Shard, Epoch: f.r.Promised + 1, Cand: f.members.incarnationOf(p), Reason: bus.VoteSilence, Surveyed: true, Stat: p.stat}
+		return answerTo[*bus.VoteAck](f, p, vote) != nil
+	}
+	eachVoterCase(t, map[string]func(voterFixture) bool{
+		"for T": func(f voterFixture) bool {
+			request(f, f.replica, 2)
+			f.now += f.t() - 1
+			refused := !request(f, f.primary, 1)
+			f.now++
+			return refused && request(f, f.primary, 1)
+		},
+		"for twice as long after an undecided round": func(f voterFixture) bool {
+			request(f, f.replica, 2)
+			request(f, f.replica, 2)
+			f.now += 2*f.t() - 1
+			refused := !request(f, f.primary, 1)
+			f.now++
+			return refused && request(f, f.primary, 1)
+		},
+		"not against a better candidate": func(f voterFixture) bool {
+			return request(f, f.replica, 2) && request(f, f.primary, 3)
+		},
+		"not after the round has ended": func(f voterFixture) bool {
+			request(f, f.replica, 2)
+			f.replica.noteStat(bus.Stat{Offset: 2}, f.now)
+			return request(f, f.primary, 1)
+		},
+		"not after the candidate has died": func(f voterFixture) bool {
+			request(f, f.replica, 2)
+			f.replica.closedAt = f.now + 1
+			return request(f, f.primary, 1)
+		},
+	})
+}

@@ -83,6 +83,7 @@ type leaderResult struct {
 func (l *leader) stat() bus.Stat {
 	s := l.status.stat()
 	s.Flags |= flagIf(l.unleased(), bus.StatUnleased)
+	s.Standing = l.election.phase != idle
 	if !l.chosen.isReplica() {
 		s.Cache, s.Needed = l.data.asCache()
 	}
@@ -392,23 +393,25 @@ func (l *leader) onNack(i int, b *bus.Nack, rec *bus.Rec) leaderResult {
 		// One refusal does not end the round. Otherwise two candidates that each refuse the other would both starve.
 		if e.nacks[i] = true; l.roundIsLost() {
 			l.loseRound(lostByNack(why), 0)
-			l.survey.restartTurns()
 		}
 	}
 	rival := b.Promised > rec.Epoch || b.Rec.Epoch == rec.Epoch && b.Rec.Primary != rec.Primary
 	if l.leading && b.Epoch == rec.Epoch && rival && e.phase == idle {
 		l.out.refuse("lease-"+b.Why, fmt.Sprintf("epoch=%d,promised=%d", rec.Epoch, b.Promised))
-		l.onRenewalRefused(b, rec)
+		l.onRenewalRefused(i, b, rec)
 	}
 	return leaderResult{}
 }
 
-// onRenewalRefused handles a voter that will never renew this epoch's lease, for example after promising a candidate that has died.
-// While the lease lasts, the primary moves to a higher epoch and keeps serving. Without a lease it fences itself and stands for election.
-func (l *leader) onRenewalRefused(b *bus.Nack, rec *bus.Rec) {
+// onRenewalRefused handles voter i, which will never renew this epoch's lease, for example after promising a candidate that has died.
+// A primary that has a lease moves to a higher epoch and keeps serving. One that can get none fences itself and stands for election.
+func (l *leader) onRenewalRefused(i int, b *bus.Nack, rec *bus.Rec) {
+	l.lease.refused[i] = true
 	replaced := b.Rec.Newer(rec) && b.Rec.Primary != l.member()
 	if l.lease.expires <= l.now {
-		l.fence = max(l.fence, rec.Epoch+1)
+		if l.chosen.blocks(func(i int) bool { return l.lease.refused[i] || !l.live.available(l.chosen.voters[i]) }) {
+			l.fence = max(l.fence, rec.Epoch+1)
+		}
 	} else if l.order.until <= l.now && !l.inHandover() && !replaced {
 		l.order.reason, l.order.until = bus.VoteBump, l.now+l.t()/2
 	}
@@ -439,7 +442,6 @@ func (l *leader) onAcceptAck(i int, b *bus.AcceptAck, rec *bus.Rec) leaderResult
 	if electing {
 		e.phase, l.data.resumed = idle, false
 		e.timer.Decided()
-		l.survey.noteRound(l.now-e.opened, keepMeasuredRound)
 		l.out.emit(electionWonEvent(chosen, e.reason, l.data.report.Offset, e.timer.Elapsed(l.now)))
 	}
 	return leaderResult{chosen: chosen, elected: electing}

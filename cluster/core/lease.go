@@ -16,6 +16,7 @@ import (
 // lease is a primary's right to serve.
 type lease struct {
 	acked    []Mono // by voter index: the earliest time at which that voter's grant ends
+	refused  []bool // by voter index: it has promised a higher epoch, and has granted nothing since
 	expires  Mono   // the latest time until which a quorum honors the lease
 	held     bool   // the lease was valid at the last step
 	released bool   // given up for a handover
@@ -170,12 +171,15 @@ func (l *leader) countLeaseAck(i int, sentAt, granted Mono) {
 	if sentAt <= 0 || sentAt > l.now || sentAt < ls.shortenedAt || i >= len(ls.acked) {
 		return
 	}
+	ls.refused[i] = false
 	duration := l.rules.leaseDuration(l.t(), granted)
 	ls.renewAt = min(ls.renewAt, ls.requestedAt+duration/5)
 	ls.acked[i] = max(ls.acked[i], l.rules.leaseStart(sentAt, l.now)+l.withDrift(duration))
 }
 
-func (l *leader) forgetLeaseAcks() { l.lease.acked = make([]Mono, len(l.chosen.voters)) }
+func (l *leader) forgetLeaseAcks() {
+	l.lease.acked, l.lease.refused = make([]Mono, len(l.chosen.voters)), make([]bool, len(l.chosen.voters))
+}
 
 // extendLease moves the expiry to the latest time until which a quorum honors the lease.
 func (l *leader) extendLease() {

@@ -34,10 +34,11 @@ func (s *surveyor) rank(rec *bus.Rec, since uint64) *shardCopies {
 			all.overdue = s.now-max(p.leasedAt, s.listeningSince) >= s.t()
 			s.applyExit(c, p, rec)
 		}
-		if _, timed := s.freeAt[p.row.ID]; !timed || c.prospect != ready || !leaseOver {
+		hindered := c.prospect != ready && known.Stat.Flags&bus.StatSlowDisk == 0 // a slow disk is reported only during each fsync
+		if _, timed := s.freeAt[p.row.ID]; !timed || hindered || !leaseOver {
 			s.freeAt[p.row.ID] = s.now
 		}
-		c.hadTurn = s.now-s.freeAt[p.row.ID] >= s.turn()
+		c.hadTurn = s.now-s.freeAt[p.row.ID] >= s.t()
 		all.copies, stats = append(all.copies, c), append(stats, known.Stat)
 	}
 	// A node that joined through cluster-seeds got its role automatically, so it must have a copy before it may ignore
@@ -166,7 +167,7 @@ func (s *surveyor) prospectOf(p *peer, known bus.Copy, rec *bus.Rec) prospect {
 	case data.is(bus.StatDamaged), p.row.Flags&bus.RowNoFailover != 0 && p.row.ID != rec.Primary.ID,
 		data.is(bus.StatStale) && !s.copies.primaryReturned(rec), p.unfinishedLoads > maxLoadAttempts:
 		return never
-	case data.is(bus.StatLoading | bus.StatStuck), data.is(bus.StatSlowDisk) && s.turn() == s.t(), p.leaving(), isolated:
+	case data.is(bus.StatLoading | bus.StatStuck | bus.StatSlowDisk), p.leaving(), isolated:
 		return later
 	}
 	return ready

@@ -5,6 +5,7 @@ import (
 	"sort"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/round"
 )
 
 // voterState is what a voter has promised, accepted and granted. It is plain data: a voter change
@@ -85,8 +86,11 @@ type shardRegister struct {
 	savedBy uint64
 
 	// The candidate that has the promise.
-	votedFor    bus.Member
-	votedBootID uint64
+	votedFor      bus.Member
+	votedBootID   uint64
+	votedPosition bus.Position
+	votedAt       Mono
+	kept          round.Timer[Mono] // how long the promise holds back other candidates
 }
 
 // heldBy reports whether the last lease went to p's current process.

@@ -153,14 +153,8 @@ func (m *Machine) pauseTimeouts() {
 	default:
 		return
 	}
-	if s := &m.leader.survey; s.first != 0 { // the primary is in doubt
-		s.noteRound(savesPerRound*lag, keepEstimatedRound)
-	}
 	for _, timer := range []*round.Timer[Mono]{&m.leader.election.timer, &m.change.timer, &m.prop.timer, &m.form.timer} {
 		timer.Exclude(m.now, elapsed)
 	}
-	m.voter.frozenAt = min(m.voter.frozenAt+elapsed, m.now)
+	m.voter.excludeWait(elapsed)
 }
-
-// savesPerRound counts the consecutive saves of an election: the fence, the promises and the record.
-const savesPerRound = 3

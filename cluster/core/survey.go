@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/bus"
-	"github.com/sextantdb/sextant/cluster/round"
 )
 
 // surveyor polls the voters and the nodes of this shard for the reports that the rule in choice.go needs. It polls
@@ -20,8 +19,6 @@ type surveyor struct {
 
 	seq         uint64 // of the last survey
 	quorumSince Mono   // since when this node has reached a quorum without a break
-	slowRound   Mono   // the longest recent round of this node
-	slowUntil   Mono   // when slowRound is no longer recent
 	surveyState
 }
 
@@ -50,35 +47,6 @@ func (s *surveyor) tick() {
 		s.quorumSince = s.now
 	}
 }
-
-// A slow round predicts the next ones, but a slow save may have been a single stall.
-const keepMeasuredRound, keepEstimatedRound = 8, 1
-
-// noteRound records the actual or estimated duration of an election round that exceeds T, and remembers it for
-// keptRounds times that duration.
-func (s *surveyor) noteRound(took, keptRounds Mono) {
-	took = min(took, round.Backoff(s.t(), 4))
-	if took <= s.t() {
-		return
-	}
-	if s.now >= s.slowUntil {
-		s.slowRound = 0
-	}
-	s.slowRound, s.slowUntil = max(s.slowRound, took), max(s.slowUntil, s.now+keptRounds*took)
-}
-
-// turn is how long a better candidate has to win. It follows the duration of a round, because on slow disks two candidates
-// would otherwise keep revoking each other's promises.
-func (s *surveyor) turn() Mono {
-	if s.now < s.slowUntil {
-		return 3 * s.slowRound
-	}
-	return s.t()
-}
-
-// restartTurns gives each better candidate a new turn. Call it after the voters have rejected this node's round for a
-// rival's.
-func (s *surveyor) restartTurns() { clear(s.freeAt) }
 
 // poll begins a survey if one is due.
 func (s *surveyor) poll() {

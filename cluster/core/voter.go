@@ -21,8 +21,8 @@ type voter struct {
 	grants leaseGrants
 }
 
-// step handles any request but INSTALL. It reports whether it has voted for a candidate.
-func (v *voter) step(p *peer, msg *bus.Msg) (voted bool) {
+// step handles any request but INSTALL.
+func (v *voter) step(p *peer, msg *bus.Msg) {
 	switch b := msg.Body.(type) {
 	case *bus.Freeze:
 		if b.Ver > v.ver {
@@ -30,21 +30,21 @@ func (v *voter) step(p *peer, msg *bus.Msg) (voted bool) {
 		} else {
 			v.onFreeze(p, b)
 		}
-		return false
+		return
 	case *bus.SetAccept:
 		v.onSetAccept(p, b)
-		return false
+		return
 	}
 	switch v.rules.compareVersions(msg.VoterVer, v.ver) {
 	case -1:
 		v.announceVersion(p)
-		return false
+		return
 	case +1:
 		v.postpone(msg)
-		return false
+		return
 	}
 	if !v.isMember() || v.rules.frozenFor(&v.voterState, msg.Kind()) || len(v.regs) > maxShards {
-		return false
+		return
 	}
 	switch b := msg.Body.(type) {
 	case *bus.LeaseReq:
@@ -52,7 +52,7 @@ func (v *voter) step(p *peer, msg *bus.Msg) (voted bool) {
 	case *bus.LeaseRelease:
 		v.onLeaseRelease(p, b)
 	case *bus.VoteReq:
-		return v.onVoteReq(p, b)
+		v.onVoteReq(p, b)
 	case *bus.Accept:
 		v.onAccept(p, b)
 	case *bus.SlotPrepare:
@@ -60,7 +60,6 @@ func (v *voter) step(p *peer, msg *bus.Msg) (voted bool) {
 	case *bus.SlotAccept:
 		v.onSlotAccept(p, b)
 	}
-	return false
 }
 
 // isMember reports whether this node votes in the installed version.
@@ -94,6 +93,14 @@ func (v *voter) takePostponed() []*bus.Msg {
 	return msgs
 }
 
+// excludeWait keeps a time in which this voter could not answer out of the times that it gives to proposers.
+func (v *voter) excludeWait(d Mono) {
+	v.frozenAt = min(v.frozenAt+d, v.now)
+	for i := range v.regs {
+		v.regs[i].kept.Exclude(v.now, d)
+	}
+}
+
 // Shard records
 
 // promise raises the promised epoch at p's request.
@@ -113,14 +120,14 @@ func (v *voter) saveRegister(r *shardRegister, p *peer) {
 }
 
 // onVoteReq rejects the epoch for good, tells the candidate when to ask again, or promises the epoch.
-func (v *voter) onVoteReq(p *peer, b *bus.VoteReq) (voted bool) {
+func (v *voter) onVoteReq(p *peer, b *bus.VoteReq) {
 	r := v.register(b.Shard)
 	if b.Cand.ID != p.row.ID {
-		return false
+		return
 	}
 	if b.Epoch <= r.Promised && !r.repeatsRequest(p, b) {
 		v.nack(p, r, b.Epoch, staleEpoch)
-		return false
+		return
 	}
 	forced := v.hasPriority(r, b)
 	if forced {
@@ -129,11 +136,11 @@ func (v *voter) onVoteReq(p *peer, b *bus.VoteReq) (voted bool) {
 	}
 	if no := v.judgeVote(p, r, b); no != nil {
 		v.refuseVote(p, r, b, no)
-		return false
+		return
 	}
 	repeat := b.Epoch == r.Promised
 	if repeat && !v.out.durable(r.savedBy) {
-		return false // the first answer still waits for the disk
+		return // the first answer still waits for the disk
 	}
 	switch {
 	case b.Reason != bus.VoteBump || !r.heldBy(p):
@@ -146,12 +153,23 @@ func (v *voter) onVoteReq(p *peer, b *bus.VoteReq) (voted bool) {
 		r.reservedUntil = v.now + v.t()/2
 	}
 	if !repeat {
+		v.beginKeeping(r, b)
 		v.promise(r, p, b.Epoch)
 		v.out.emit(voteGrantedEvent(b))
 	}
 	v.out.seeEpoch(b.Epoch)
 	v.answer(p, &bus.VoteAck{Shard: b.Shard, Epoch: b.Epoch, Rec: r.Rec, Offset: r.leaseStat.Offset})
-	return true
+}
+
+// beginKeeping starts the time for which the promise to b holds, which doubles if the previous promise has led to no record.
+func (v *voter) beginKeeping(r *shardRegister, b *bus.VoteReq) {
+	if v.chosen.rec(r.Shard).Epoch >= r.Promised {
+		r.kept.Decided()
+	} else {
+		r.kept.TimedOut()
+	}
+	r.votedAt, r.votedPosition = v.now, b.Stat.Position()
+	r.kept.Begin(v.now)
 }
 
 func (v *voter) refuseVote(p *peer, r *shardRegister, b *bus.VoteReq, no *voteRefusal) {

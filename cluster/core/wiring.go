@@ -50,8 +50,8 @@ func (m *Machine) onVoterRequest(p *peer, msg *bus.Msg) {
 			m.install(b)
 		}
 		m.voter.confirmInstall(p, b)
-	} else if voted := m.voter.step(p, msg); voted && p != m.me && msg.Body.(*bus.VoteReq).Shard == m.shard() {
-		m.leader.yieldToCandidate()
+	} else {
+		m.voter.step(p, msg)
 	}
 }
 

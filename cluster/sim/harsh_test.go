@@ -100,7 +100,10 @@ func TestPrimaryServesWhileItRepeatsAnEpochBump(t *testing.T) {
 func TestCandidatesOnSlowDisksDoNotDuel(t *testing.T) {
 	var seeds []uint64
 	if *simSeeds == 0 {
-		seeds = []uint64{7200003, 7300074} // only one replica counts the other's unchosen proposal
+		seeds = []uint64{
+			7200003, 7300074, // only one replica counts the other's unchosen proposal
+			1799187233000105, // the worse candidate has the faster disk
+		}
 	}
 	for i := range uint64(seedCount(24, 2)) {
 		seeds = append(seeds, *simSeed+i)
