@@ -32,8 +32,8 @@ func (n *node) families(p clustermode.Parts) [][]command.Command {
 // families are the families of a server.
 func families(so str.Options, g generic.Options, c conn.Deps, a admin.Deps, r *repl.Engine, cl clustermode.Commands, more collections, sc script.Deps, us users.Deps) [][]command.Command {
 	return append(append(more.commands(), cl.Families()...),
-		str.Commands(so), generic.Commands(g), txn.Commands(), conn.Commands(c), admin.Commands(a), r.Commands(),
-		script.Commands(sc), users.Commands(us),
+		str.Commands(so), generic.Commands(g), txn.Commands(), conn.Commands(c), cl.ShareCredentials(admin.Commands(a)), r.Commands(),
+		script.Commands(sc), cl.ShareCredentials(users.Commands(us)),
 	)
 }
 

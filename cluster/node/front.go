@@ -15,6 +15,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
+	"github.com/sextantdb/sextant/cluster/node/internal/overlay"
 	"github.com/sextantdb/sextant/cluster/node/internal/process"
 	"github.com/sextantdb/sextant/cluster/node/internal/stall"
 	"github.com/sextantdb/sextant/cluster/node/internal/tlsconf"
@@ -46,9 +47,9 @@ type front struct {
 	stats    stat.Registry
 	acl      *acl.List
 	aclLog   *acl.Log
-	audit    *audit.Log                                    // nil if audit-logfile is empty
-	loadACL  func(file, text string) ([]acl.Change, error) // replaces acl.Load in a cluster
-	store    *store.Store                                  // a Sentinel's stays empty
+	audit    *audit.Log       // nil if audit-logfile is empty
+	overlay  *overlay.Overlay // the shared users; nil outside cluster mode
+	store    *store.Store     // a Sentinel's stays empty
 	table    *command.Table
 	commands *observe.Commands
 	slowlog  *observe.Slowlog

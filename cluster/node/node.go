@@ -206,7 +206,8 @@ func newNode(cfg *config.Config, log *logging.Log) (_ *node, err error) {
 	if err := n.openAuditLog(v, parts.View, parts.Tickets); err != nil {
 		return nil, err
 	}
-	n.secretFiles = newSecretFiles(&n.front, parts.SharedLogin)
+	n.overlay = parts.Overlay
+	n.secretFiles = newSecretFiles(&n.front)
 	if err := n.loadUsers(v); err != nil {
 		return nil, err
 	}
@@ -227,7 +228,6 @@ func newNode(cfg *config.Config, log *logging.Log) (_ *node, err error) {
 	if err := n.mode.Attach(n.table, n.disp, n.srv); err != nil {
 		return nil, err
 	}
-	n.loadACL = parts.LoadACL // only for ACL LOAD: Attach has applied the shared users to the first load
 	n.reportFindings(append(parts.Findings, n.search.Findings, n.diskWatch.findings, n.noAOFFindings, n.diskHealth.Findings)...)
 	n.reportFindings(func() []health.Finding { return damageFindings(n.shard.State()) })
 	n.registerInfo()

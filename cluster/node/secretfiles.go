@@ -12,6 +12,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/audit"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
+	"github.com/sextantdb/sextant/cluster/node/internal/overlay"
 	"github.com/sextantdb/sextant/cluster/node/internal/secrets"
 )
 
@@ -27,12 +28,11 @@ type secretFiles struct {
 	files []*secrets.File
 }
 
-// newSecretFiles must precede loadUsers, so that it misses no change. overridden reports whether the shared state defines the
-// default user, and is nil on a standalone node.
-func newSecretFiles(f *front, overridden func() bool) *secretFiles {
+// newSecretFiles must precede loadUsers, so that it misses no change.
+func newSecretFiles(f *front) *secretFiles {
 	s, v := &secretFiles{log: f.log, audit: f.audit}, f.cfg.Now()
 	if v.RequirePassFile != "" {
-		s.files = append(s.files, passwordFile(f, v, overridden))
+		s.files = append(s.files, passwordFile(f, v))
 	}
 	if v.ACLFile != "" && v.ACLFileAutoReload {
 		s.files = append(s.files, aclFile(f, v))
@@ -56,7 +56,7 @@ func reloadFindings(directive, problem string) []health.Finding {
 		Advice: "Remove the cause before the node restarts."}}
 }
 
-func passwordFile(f *front, v *config.Values, overridden func() bool) *secrets.File {
+func passwordFile(f *front, v *config.Values) *secrets.File {
 	var history secrets.History
 	history.Add(v.RequirePass, time.Now())
 	f.acl.Aliases = func(given []byte) [][]byte {
@@ -64,7 +64,7 @@ func passwordFile(f *front, v *config.Values, overridden func() bool) *secrets.F
 	}
 	file := &secrets.File{Directive: "requirepass-file"}
 	file.Read = func() (string, error) {
-		if overridden != nil && overridden() {
+		if f.overlay != nil && f.overlay.SharesDefaultUser() {
 			return "", errPasswordShared
 		}
 		return config.ReadPassword(v.Path(v.RequirePassFile))
@@ -88,6 +88,10 @@ func aclFile(f *front, v *config.Values) *secrets.File {
 		changes, err := applyACLFile(f, v.ACLFile, text)
 		for _, change := range changes {
 			f.enforce(nil, change)
+		}
+		if errors.Is(err, overlay.ErrSharedUserEdited) { // the file is loaded, so it must not be tried again; the overlay has a finding
+			f.log.Warn("Reloading aclfile: {error}", zap.Error(err))
+			return nil
 		}
 		return err
 	}

@@ -56,11 +56,7 @@ func (f *front) loadUsers(v *config.Values) error {
 		}
 		var lines []string
 		for _, u := range f.acl.Users() {
-			rules := strings.Split(u.Text(), " ")
-			if u.Name == acl.DefaultName && v.RequirePassFile != "" { // a start takes the password from that file
-				rules = slices.DeleteFunc(rules, func(rule string) bool { return strings.HasPrefix(rule, "#") })
-			}
-			lines = append(lines, config.JoinArgs(append([]string{u.Name}, rules...)...))
+			lines = append(lines, config.JoinArgs(append([]string{u.Name}, storedRules(v, u)...)...))
 		}
 		return lines
 	}
@@ -70,31 +66,54 @@ func (f *front) loadUsers(v *config.Values) error {
 	if v.ACLFile == "" {
 		return nil
 	}
-	if _, err := f.readACLFile(v.ACLFile); err != nil {
+	text, err := f.readACLFile(v.ACLFile)
+	if err == nil {
+		_, err = f.acl.Load(v.ACLFile, withRequirePass(v, text))
+	}
+	if err != nil {
 		return fmt.Errorf("Aborting Redis startup because of ACL errors: %w", err)
+	}
+	if f.overlay != nil {
+		f.overlay.StartedWithUsers(text)
 	}
 	return nil
 }
 
-func (f *front) readACLFile(name string) ([]acl.Change, error) {
+// storedRules returns the rules that a file gets for a user. The password of requirepass-file stays in that file, where a start finds it.
+func storedRules(v *config.Values, u *acl.User) []string {
+	rules := strings.Split(u.Text(), " ")
+	if u.Name == acl.DefaultName && v.RequirePassFile != "" {
+		rules = slices.DeleteFunc(rules, func(rule string) bool { return strings.HasPrefix(rule, "#") })
+	}
+	return rules
+}
+
+func (f *front) readACLFile(name string) (string, error) {
 	text, err := config.ReadText(f.cfg.Now().Path(name))
 	if err != nil {
-		return nil, fmt.Errorf("Error loading ACLs, opening file '%s': %w", name, config.Strerror(err))
+		return "", fmt.Errorf("Error loading ACLs, opening file '%s': %w", name, config.Strerror(err))
 	}
-	return applyACLFile(f, name, text)
+	return text, nil
 }
 
 // defaultUserLine matches the definition of the default user in an ACL file. It overrides requirepass, but not requirepass-file.
 var defaultUserLine = regexp.MustCompile(`(^|[\r\n])[ \t]*user default(\s|$)`)
 
+// withRequirePass returns an ACL file with the password of requirepass, if that applies.
+func withRequirePass(v *config.Values, text string) string {
+	if v.RequirePass != "" && (v.RequirePassFile != "" || !defaultUserLine.MatchString(text)) {
+		return secrets.WithPassword(text, v.RequirePass)
+	}
+	return text
+}
+
+// applyACLFile loads the file into a running node. The caller must enforce the changes even if there is an error.
 func applyACLFile(f *front, name, text string) ([]acl.Change, error) {
-	if v := f.cfg.Now(); v.RequirePass != "" && (v.RequirePassFile != "" || !defaultUserLine.MatchString(text)) {
-		text = secrets.WithPassword(text, v.RequirePass)
+	effective := withRequirePass(f.cfg.Now(), text)
+	if f.overlay != nil {
+		return f.overlay.LoadUsers(name, text, effective)
 	}
-	if f.loadACL != nil {
-		return f.loadACL(name, text)
-	}
-	return f.acl.Load(name, text)
+	return f.acl.Load(name, effective)
 }
 
 func (f *front) loadACLFile() ([]acl.Change, resp.Error) {
@@ -102,9 +121,13 @@ func (f *front) loadACLFile() ([]acl.Change, resp.Error) {
 	if name == "" {
 		return nil, resp.ErrNoACLFile
 	}
-	changes, err := f.readACLFile(name)
+	var changes []acl.Change
+	text, err := f.readACLFile(name)
+	if err == nil {
+		changes, err = applyACLFile(f, name, text)
+	}
 	if err != nil {
-		return nil, resp.Errorf("ERR %v", err)
+		return changes, resp.Errorf("ERR %v", err)
 	}
 	return changes, ""
 }
@@ -114,10 +137,16 @@ func (f *front) saveACLFile() resp.Error {
 	if v.ACLFile == "" {
 		return resp.ErrNoACLFile
 	}
-	text := strings.Join(f.acl.Lines(), "\n") + "\n"
-	if err := config.ReplaceFile(v.Path(v.ACLFile), text); err != nil {
+	var text strings.Builder
+	for _, u := range f.acl.Users() {
+		fmt.Fprintf(&text, "user %s %s\n", u.Name, strings.Join(storedRules(v, u), " "))
+	}
+	if err := config.ReplaceFile(v.Path(v.ACLFile), text.String()); err != nil {
 		f.log.Warn("ACL SAVE: {error}", zap.Error(err))
 		return resp.ErrACLSave
+	}
+	if f.overlay != nil {
+		f.overlay.SavedUsers(text.String())
 	}
 	return ""
 }

@@ -210,6 +210,95 @@ func TestSharedStateOverridesLocalState(t *testing.T) {
 	require.Regexp(t, "^-NOAUTH", entry.Do("PING"))
 }
 
+func TestRevocationOnTheClientPortLasts(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 0, "--cluster-node-timeout", "1000")
+	n, other := c.Nodes[0], c.Nodes[1]
+	for _, user := range []string{"deleted", "rotated", "self", "late"} {
+		c.at(0).Must("ACL", "SETUSER", user, "on", ">old", "+@all")
+	}
+	c.at(0).Must("CONFIG", "SET", "masterauth", "old", "hz", 20)
+	n.Must("ACL", "SETUSER", "own")
+
+	require.Equal(t, "2", n.Do("ACL", "DELUSER", "deleted", "own", "absent"))
+	n.Must("ACL", "SETUSER", "rotated", "<old", ">new")
+	n.Must("CONFIG", "SET", "masterauth", "new", "hz", 30)
+	require.Contains(t, n.Do("CONFIG", "SET", "masterauth", "unused", "hz", "x"), "CONFIG SET failed")
+	require.Contains(t, n.Do("ACL", "SETUSER", "rotated", "off", "bad"), "Syntax error")
+	replies := n.Send([]string{"MULTI"}, []string{"ACL", "DELUSER", "rotated"}, []string{"EXEC"})
+	require.Contains(t, proc.Text(replies[2]), "in a transaction")
+	self := n.Dial()
+	require.Equal(t, "OK", ask(t, self, "AUTH", "self", "old"))
+	_, _ = self.Do("ACL", "DELUSER", "self") // the node closes the connection
+	other.Await("the deletion", func() bool { return !strings.Contains(other.Do("ACL", "USERS"), "self") })
+	require.NotContains(t, n.Do("SHAREDSTATE", "LIST"), "own")
+	require.Equal(t, "[hz 20]", other.Do("CONFIG", "GET", "hz"), "other settings change on one node")
+
+	admin := n.Dial()
+	c.Kill(c.Nodes[1], c.Nodes[2])
+	require.Contains(t, ask(t, admin, "ACL", "SETUSER", "late", "<old"), "in effect on this node, but will not last")
+	require.Regexp(t, "^-WRONGPASS", ask(t, admin, "AUTH", "late", "old"))
+	c.Nodes[1].Launch()
+	c.Nodes[2].Start()
+	clustertest.AwaitSettled(c.Cluster)
+	require.Equal(t, "OK", n.Do("ACL", "SETUSER", "late", "<old"), "the command can be repeated")
+
+	c.at(0).Must("ACL", "SETUSER", "default", ">old")
+	require.Equal(t, "OK", ask(t, admin, "CONFIG", "SET", "requirepass", "new"))
+	for _, n := range c.Nodes {
+		n.Client = client.Options{Password: "new"}
+	}
+	for _, n := range []*proc.Node{n, other} {
+		n.Restart()
+		require.Equal(t, "OK", n.MustRetry("AUTH", "rotated", "new"))
+		for _, user := range []string{"default", "deleted", "rotated", "self", "late"} {
+			require.Regexp(t, "^-WRONGPASS", n.Do("AUTH", user, "old"), user)
+		}
+		require.Equal(t, "[masterauth new]", n.Do("CONFIG", "GET", "masterauth"))
+	}
+}
+
+func TestACLLoadReportsEditsOfSharedUsers(t *testing.T) {
+	t.Parallel()
+	c := &cluster{proc.NewCluster(t, "--aclfile", "users.acl"), map[*proc.Node]*proc.Node{}}
+	n := c.newNode()
+	const both = "user both on >file\n"
+	n.WriteFile("users.acl", both+"user local on >file +ping\n")
+	n.Start().Must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+	clustertest.AwaitSettled(c.Cluster)
+	load := func(text string) string {
+		n.WriteFile("users.acl", text)
+		return n.Do("ACL", "LOAD")
+	}
+	warns := func() bool { return strings.Contains(n.Must("INFO", "health"), "reload-failed") }
+	c.at(0).Must("ACL", "SETUSER", "both", "+ping")
+	c.at(0).Must("ACL", "SETUSER", "unsaved")
+	local := n.Dial()
+	require.Equal(t, "OK", ask(t, local, "AUTH", "local", "file"))
+
+	for range 2 {
+		require.Contains(t, load("user added\n"), "shared user (both)")
+	}
+	require.Equal(t, "[added both default unsaved]", n.Do("ACL", "USERS"))
+	_, err := local.Do("PING")
+	require.Error(t, err, "the removed user is disconnected")
+	n.Await("the warning", warns)
+	require.Equal(t, "OK", load(both), "the edit is undone")
+	n.Await("the end of the warning", func() bool { return !warns() })
+
+	require.Contains(t, load("user both off\n"), "shared user (both)")
+	n.Must("ACL", "SETUSER", "both", "off")
+	require.Equal(t, "OK", n.Do("ACL", "LOAD"), "a command has made the change")
+
+	n.Must("ACL", "SAVE")
+	require.Equal(t, "OK", n.Do("ACL", "LOAD"))
+	n.Must("ACL", "SAVE")
+	require.Contains(t, load(""), "shared user (both, unsaved)")
+	n.Must("ACL", "SAVE")
+	n.Must("ACL", "DELUSER", "both", "unsaved")
+	require.Equal(t, "OK", load(""), "the file agrees with the shared state")
+}
+
 func TestSharedStateOutlivesItsOnlyVoter(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, "--cluster-node-timeout", "2000")

@@ -25,6 +25,7 @@ type Deps struct {
 	// Enforce ends connections that a change leaves without what they need.
 	Enforce func(c *command.Ctx, change acl.Change)
 	// Load reads the ACL file in place of all users, Save writes it. Their errors are for the client.
+	// Load returns both changes and an error if it has applied a part of the file.
 	Load func() ([]acl.Change, resp.Error)
 	Save func() resp.Error
 	// Rand fills b with bytes that nobody can guess.
@@ -283,12 +284,12 @@ func whoAmI(c *command.Ctx) {
 
 func (f *family) load(c *command.Ctx) {
 	changes, err := f.Load()
+	for _, change := range changes {
+		f.Enforce(c, change)
+	}
 	if err != "" {
 		c.Fail(err)
 		return
-	}
-	for _, change := range changes {
-		f.Enforce(c, change)
 	}
 	c.Out.OK()
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/membership/identity"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/node/internal/metrics"
+	"github.com/sextantdb/sextant/cluster/node/internal/overlay"
 	"github.com/sextantdb/sextant/cluster/node/internal/reconcile"
 	"github.com/sextantdb/sextant/cluster/recovery/feedserver"
 	"github.com/sextantdb/sextant/cluster/recovery/standby/applier"
@@ -15,7 +16,6 @@ import (
 	"github.com/sextantdb/sextant/cluster/shard/metadata"
 	"github.com/sextantdb/sextant/cluster/shard/slots/transfer"
 	"github.com/sextantdb/sextant/cluster/topology"
-	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/channel"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/pubsub"
@@ -35,10 +35,9 @@ type Parts struct {
 	Mover          *migrate.Cluster
 	SingleShard    func() bool
 	DiscardCopy    func(c *command.Ctx, key []byte) bool
-	LoadACL        func(file, text string) ([]acl.Change, error)
 	ScriptsFlushed func()
 	EndpointInfo   func(info []byte) []byte
-	SharedLogin    func() bool // whether the shared state defines the default user
+	Overlay        *overlay.Overlay // the shared users
 
 	View     func() *topology.View
 	Metrics  []metrics.Source
@@ -88,8 +87,8 @@ func (c *Mode) Parts() Parts {
 		},
 		ScriptsFlushed: c.endpoint.FlushScripts,
 		EndpointInfo:   c.endpoint.StandaloneInfo,
-		SharedLogin:    c.shared.overlay.SharesDefaultUser,
-		Mover:          c.moverCluster(), SingleShard: c.singleShard, DiscardCopy: c.transfers.DiscardCopy, LoadACL: c.shared.overlay.LoadUsers,
+		Overlay:        c.shared.overlay,
+		Mover:          c.moverCluster(), SingleShard: c.singleShard, DiscardCopy: c.transfers.DiscardCopy,
 		View:     c.agent.View,
 		Metrics:  []metrics.Source{metrics.Cluster{View: c.agent.View, Failovers: c.failovers.Load}},
 		Findings: []func() []health.Finding{c.shared.findings, c.formation.findings, c.shape.Findings, c.crossShardFindings, c.durabilityFindings, c.fsyncFindings, c.groups.Findings},

@@ -213,15 +213,20 @@ func (s *sharedState) closeEarlyLogins(state shared.State) {
 
 func (s *sharedState) status() *shared.Status { return s.replica.Load().Status() }
 
-func (s *sharedState) findings() []health.Finding {
-	problem := s.status().Problem
-	if problem == "" {
-		return nil
+func (s *sharedState) findings() (findings []health.Finding) {
+	if problem := s.status().Problem; problem != "" {
+		findings = append(findings, health.Finding{
+			Code: "shared-state-failed", Severity: health.Degraded, Summary: problem,
+			Advice: "Remove the cause, change the item through the endpoint, or release it with SHAREDSTATE RELEASE.",
+		})
 	}
-	return []health.Finding{{
-		Code: "shared-state-failed", Severity: health.Degraded, Summary: problem,
-		Advice: "Remove the cause, change the item through the endpoint, or release it with SHAREDSTATE RELEASE.",
-	}}
+	if s.overlay.IgnoresACLFile() {
+		findings = append(findings, health.Finding{
+			Code: "reload-failed", Severity: health.Warning, Summary: "an edit of a shared user in the aclfile is not in effect; ACL LOAD names the user",
+			Advice: "Make the change with ACL SETUSER or ACL DELUSER, or release the user with SHAREDSTATE RELEASE.",
+		})
+	}
+	return findings
 }
 
 func (s *sharedState) register(section *stat.Section) {

@@ -19,6 +19,9 @@ import (
 
 const errSharedInMulti resp.Error = "ERR on the cluster endpoint, a transaction that changes shared users, libraries or settings can contain nothing else"
 
+// storedWithProblem begins the error for a change that a quorum has saved, but that some node cannot save or apply.
+const storedWithProblem = "ERR The change is stored, but there is a problem"
+
 // handle makes the endpoint's commands change the shared state.
 func (s *sharedState) handle(e *endpoint.Endpoint) {
 	s.endpoint = e
@@ -148,7 +151,7 @@ func (s *sharedState) change(ctx context.Context, edit func(*shared.Draft) []byt
 	case outcome.Err != nil:
 		return nil, resp.Errorf("INDOUBT %v", outcome.Err)
 	case outcome.Problem != "":
-		return nil, resp.Errorf("ERR The change is stored, but there is a problem on %s", outcome.Problem)
+		return nil, resp.Errorf("%s on %s", storedWithProblem, outcome.Problem)
 	default:
 		return outcome.Reply, ""
 	}

@@ -76,6 +76,39 @@ func (o *Overlay) IsLocal(c Call) bool {
 	})
 }
 
+// SharedPart returns a copy of an ACL SETUSER, ACL DELUSER or CONFIG SET with only the users and credentials that s defines, and
+// reports whether there are any. Any goroutine.
+func (o *Overlay) SharedPart(s shared.State, c Call) (Call, bool) {
+	defines := func(kind shared.Kind, name string) bool {
+		_, ok := s.Get(kind, name)
+		return ok
+	}
+	var words [][]byte
+	switch c.Cmd.FullName() {
+	case "ACL|SETUSER":
+		if defines(shared.User, string(c.Argv[2])) {
+			words = c.Argv[2:]
+		}
+	case "ACL|DELUSER":
+		words = slices.DeleteFunc(slices.Clone(c.Argv[2:]), func(name []byte) bool { return !defines(shared.User, string(name)) })
+	case "CONFIG|SET":
+		for _, p := range c.Params() {
+			name, _ := o.cfg.Shared(p.Name)
+			if o.cfg.Secret(name) && defines(shared.Setting, name) || name == requirePass && defines(shared.User, acl.DefaultName) {
+				words = append(words, []byte(p.Name), []byte(p.Value))
+			}
+		}
+	}
+	if len(words) == 0 {
+		return Call{}, false
+	}
+	part := Call{Cmd: c.Cmd}
+	for _, word := range slices.Concat(c.Argv[:2], words) {
+		part.Argv = append(part.Argv, slices.Clone(word))
+	}
+	return part, true
+}
+
 // Edit writes the effect of a call to a draft, and its reply to out. It does not change the node. An item without an entry starts
 // from its value on this node. REQUIRES: c comes from Begin.
 func (o *Overlay) Edit(d *shared.Draft, c Call, out *resp.Writer) {

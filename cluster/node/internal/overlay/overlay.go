@@ -1,7 +1,8 @@
 // Package overlay lays the cluster's shared state over a node's local users, function libraries and settings, and evaluates the
 // commands that change that state. It does not know how the state is replicated.
 //
-// An entry is applied at startup and when it changes. A change on the ordinary port therefore lasts until the next of these.
+// An entry is applied at startup and when it changes. A change on the client port lasts only until the next of these, so one that
+// concerns a shared user or credential must also be written to the state; see SharedPart.
 package overlay
 
 import (
@@ -71,6 +72,8 @@ type Overlay struct {
 		applied entries
 		state   shared.State      // of the last Apply
 		local   map[string]string // the rules of the users in the configuration or the ACL file
+		lines   map[string]string // each user's line in the ACL file, as last loaded or saved
+		ignored map[string]string // for each shared user whose edited line was not applied, the line before the edit
 	}
 	libraries struct {
 		sync.Mutex
@@ -95,7 +98,7 @@ func (o *Overlay) Attach(n Node) {
 func (o *Overlay) Forget() {
 	o.settings = entries{}
 	o.users.Lock()
-	o.users.applied, o.users.state = entries{}, shared.State{}
+	o.users.applied, o.users.state, o.users.ignored = entries{}, shared.State{}, nil
 	o.users.Unlock()
 	o.libraries.Lock()
 	o.libraries.applied = entries{}

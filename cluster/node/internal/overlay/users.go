@@ -73,44 +73,15 @@ func (o *Overlay) applyUsers(s shared.State, passwordSet bool) (err error) {
 			e = shared.Entry{Key: e.Key, Value: "off"} // differs from the state, so it is tried again
 		}
 		u.applied[e.Name] = e
+		delete(u.ignored, string(e.Name))
 	}
 	for _, name := range released {
 		rules, exists := u.local[string(name)]
 		set(string(name), rules, exists)
 		delete(u.applied, name)
+		delete(u.ignored, string(name))
 	}
 	return err
-}
-
-// LoadUsers is acl.List.Load for the node's ACL file. Shared users take precedence over the file's.
-func (o *Overlay) LoadUsers(file, text string) ([]acl.Change, error) {
-	parsed := o.scratchUsers()
-	if _, err := parsed.Load(file, text); err != nil {
-		return nil, err
-	}
-	u := &o.users
-	u.Lock()
-	defer u.Unlock()
-	local := rulesOf(parsed)
-	for _, e := range oldDeletions(u.state, local) {
-		u.applied[e.Name] = e
-	}
-	merged := maps.Clone(local)
-	for name, e := range u.applied {
-		merged[string(name)] = string(e.Value)
-		if e.Deleted {
-			delete(merged, string(name))
-		}
-	}
-	var lines strings.Builder
-	for name, rules := range merged {
-		fmt.Fprintf(&lines, "user %s %s\n", name, rules)
-	}
-	changes, err := o.node.Users.Load(file, lines.String())
-	if err == nil {
-		u.local = local
-	}
-	return changes, err
 }
 
 // MayRecover reports whether the node's own configuration defines a user, and the user may restore a lost quorum.
