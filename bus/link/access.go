@@ -11,7 +11,7 @@ import (
 
 // Access restricts a bus without AuthHMAC as the node's client port is restricted.
 //
-// A node joins by proving a password. From then on the members recognize it by its node key, so that changing passwords
+// A node joins by proving a password; its hash is not enough. From then on the members recognize it by its node key, so that changing passwords
 // cannot split the cluster. A node that has no key on record for a member takes the one it finds by dialing the member's
 // address.
 //
@@ -32,9 +32,20 @@ type Access struct {
 type Policy struct {
 	// Required applies to all peers, Protected only to those that connect from a non-loopback address.
 	Required, Protected bool
-	// Passwords are the SHA-256 hashes of the passwords that admit a peer. A dialer offers the first maxOffered.
-	Passwords [][sha256.Size]byte
+	// Passwords admit a peer. A dialer offers the first maxOffered, so those with a Text must come first.
+	Passwords []Password
+	// Newcomer is true if the node has no other members and no slots. It then trusts a node that it dials, and that proves only a hash.
+	Newcomer bool
 }
+
+// Password is a password that admits a peer.
+type Password struct {
+	Hash [sha256.Size]byte
+	Text string // empty if this node has only the hash: it can then admit a peer, but cannot join
+}
+
+// NewPassword returns a password with which a node can join.
+func NewPassword(text string) Password { return Password{sha256.Sum256([]byte(text)), text} }
 
 // restriction is the reason why a peer must authenticate. The values are part of the handshake.
 type restriction uint8
@@ -51,7 +62,7 @@ const (
 func (n *Net) policy() Policy {
 	p := n.opts.Access.Policy()
 	if n.hasTLSSecret() {
-		p.Passwords = [][sha256.Size]byte{sha256.Sum256(n.opts.Secret)}
+		p.Passwords = []Password{{Hash: sha256.Sum256(n.opts.Secret)}} // no file holds this hash, so it counts as the secret
 	}
 	return p
 }
@@ -97,10 +108,19 @@ func (r restriction) refusal(theirs bool) *refusal {
 		detail: "the nodes have no password in common; give them the same requirepass, masterauth or cluster-bus-secret"}
 }
 
+// refusalAfter is refusal for an exchange in which the nodes may have proved a password's hash to each other.
+func (r restriction) refusalAfter(hashProved, theirs bool) *refusal {
+	if !hashProved {
+		return r.refusal(theirs)
+	}
+	return &refusal{reason: BadProof, theirs: theirs,
+		detail: "a password's hash is not enough to join; the new node needs masterauth or cluster-bus-secret, and a release after 0.11.0"}
+}
+
 // evidence is what a handshake says about a peer.
 type evidence struct {
 	key      nodeKey           // the key it proved
-	password bool              // it proved a password
+	password bool              // it proved a password, or a hash where that is enough
 	proved   [sha256.Size]byte // which one, on an accepted connection
 	dialed   bool              // this node chose the address: a member's, or one given to CLUSTER MEET
 	expected bool              // this node dialed it by node id
@@ -114,6 +134,11 @@ func (n *Net) identifies(id bus.NodeID, e evidence) bool {
 	}
 	trustedOrigin := e.private || n.opts.Auth == AuthTLS
 	return e.expected || e.dialed && trustedOrigin
+}
+
+// isMember reports whether the peer that has shown e is the member id.
+func (n *Net) isMember(id bus.NodeID, e evidence) bool {
+	return slices.ContainsFunc(n.opts.Access.Members(), func(m Target) bool { return m.ID == id }) && n.identifies(id, e)
 }
 
 // admit decides about a peer under the restriction r, and records the key of an admitted member. A key cannot replace the secret.

@@ -1,11 +1,12 @@
 package link
 
 import (
+	"bytes"
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -44,10 +45,15 @@ func startKeyless(t testing.TB, id byte) *testNode {
 
 func (g *guardedNode) setMembers(members ...Target) { g.members.Store(&members) }
 
+// setPasswords gives the node only the hash of a password that follows "#".
 func (g *guardedNode) setPasswords(passwords ...string) {
 	p := Policy{Required: len(passwords) > 0}
 	for _, password := range passwords {
-		p.Passwords = append(p.Passwords, sha256.Sum256([]byte(password)))
+		text, onlyHash := strings.CutPrefix(password, "#")
+		p.Passwords = append(p.Passwords, NewPassword(text))
+		if onlyHash {
+			p.Passwords[len(p.Passwords)-1].Text = ""
+		}
 	}
 	g.policy.Store(&p)
 }
@@ -68,6 +74,62 @@ func TestJoiningNeedsACommonPassword(t *testing.T) {
 	require.True(t, b.Send(a.id, Control, []byte("hello")))
 	soon(t, "frame", func() bool { return len(a.got(b.id)) == 1 })
 	require.NotNil(t, a.standing(b.id, ForControl).inMAC)
+}
+
+func TestJoiningNeedsThePasswordItself(t *testing.T) {
+	for _, c := range []struct {
+		name                       string
+		dialer, acceptor           string
+		newcomer, member, admitted bool // of the dialer: member means that it lists the acceptor
+		open                       bool // the dialer requires nothing
+	}{
+		{name: "a hash does not join", dialer: "#pw", acceptor: "pw", newcomer: true},
+		{name: "nor among hashes", dialer: "#pw", acceptor: "#pw", newcomer: true},
+		{name: "a newcomer discloses", dialer: "pw", acceptor: "#pw", newcomer: true, admitted: true},
+		{name: "the password that it has", dialer: "pw #other", acceptor: "other #pw", newcomer: true, admitted: true},
+		{name: "a member discloses to a member", dialer: "pw", acceptor: "#pw", member: true, admitted: true},
+		{name: "but not to a stranger", dialer: "pw", acceptor: "#pw"},
+		{name: "even if it admits strangers", dialer: "pw", acceptor: "#pw", open: true},
+	} {
+		dialer, acceptor := startGuarded(t, 1, strings.Fields(c.dialer)...), startGuarded(t, 2, strings.Fields(c.acceptor)...)
+		policy := *dialer.policy.Load()
+		policy.Newcomer, policy.Required = c.newcomer, !c.open
+		dialer.policy.Store(&policy)
+		if c.member {
+			dialer.setMembers(acceptor.target())
+		}
+		if err := dialer.Probe(t.Context(), acceptor.addr); c.admitted {
+			require.NoError(t, err, c.name)
+		} else {
+			require.ErrorContains(t, err, "hash is not enough", c.name)
+		}
+	}
+}
+
+func TestDialedHashHolderIsRefusedEvenIfItAdmits(t *testing.T) {
+	member, stranger := startGuarded(t, 1, "pw"), startGuarded(t, 2, "#pw")
+	stranger.policy.Store(&Policy{Passwords: stranger.policy.Load().Passwords})
+	require.ErrorContains(t, member.Probe(t.Context(), stranger.addr), "hash is not enough")
+}
+
+func TestForgedDisclosureIsRefused(t *testing.T) {
+	forger, member := startGuarded(t, 1), startGuarded(t, 2, "#pw")
+	forger.policy.Store(&Policy{Newcomer: true, Passwords: []Password{{Hash: NewPassword("pw").Hash, Text: "guess"}}})
+	require.Error(t, forger.Probe(t.Context(), member.addr))
+}
+
+func FuzzDisclosure(f *testing.F) {
+	f.Add("a long password")
+	f.Add(strings.Repeat("\x01", 2*disclosureBlock-1))
+	f.Fuzz(func(t *testing.T, text string) {
+		k, other, p := keys{secret: []byte("one")}, keys{secret: []byte("two")}, NewPassword(text)
+		require.False(t, k.disclosed(strings.NewReader(text), p.Hash))
+		var message bytes.Buffer
+		if k.disclose(&message, p) == nil && text != "" {
+			require.False(t, other.disclosed(bytes.NewReader(message.Bytes()), p.Hash))
+			require.True(t, k.disclosed(&message, p.Hash))
+		}
+	})
 }
 
 func TestMembersAreRecognizedByKey(t *testing.T) {
@@ -175,8 +237,8 @@ func FuzzKeyring(f *testing.F) {
 // No fixed byte sequence gets past a node that requires a password.
 func FuzzExchange(f *testing.F) {
 	a := startGuarded(f, 1, "pw")
-	for _, flags := range []byte{0, flagExchange} {
-		seed := make([]byte, 500)
+	for _, flags := range []byte{0, flagExchange, flagExchange | flagPlaintext} {
+		seed := make([]byte, 1000)
 		putHead(seed, byte(ForControl), AuthNone, Identity{ID: nodeID(2)})
 		seed[flagsAt], seed[helloLen] = flags, 9
 		f.Add(seed)

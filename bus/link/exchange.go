@@ -15,8 +15,15 @@ import (
 // The key exchange implements Access. It runs between the handshake's answer and proof if both ends set flagExchange. The
 // answer then carries the acceptor's node key in place of a proof.
 //
-//	D → A  offer    node key D 32 | restriction | key proof 32 | 8 password proofs of 32
-//	A → D  verdict  restriction | admitted | key proof 32 | password proof 32
+//	D → A  offer       node key D 32 | restriction | key proof 32 | 8 hash proofs of 32 | 8 plaintext proofs of 32
+//	A → D  verdict     restriction | admitted | key proof 32 | plaintext or hash proof 32
+//	D → A  disclosure  the encrypted password; see disclosure.go
+//	A → D  verdict
+//
+// ACL files and backups hold the hashes of passwords, so only a password's plaintext admits a dialer. If both ends have it, both
+// prove it. If the acceptor has only the hash, its first verdict is a refusal with a hash proof, and the dialer may disclose the
+// password. Because that gives the password to a holder of its hash, only a dialer discloses it, and only to a member or as a
+// Policy.Newcomer. Releases before 0.12.0 do not set flagPlaintext, and have only hash proofs and one verdict.
 //
 // All proofs derive from the X25519 secret of the two node keys and from both nonces, so an eavesdropper can neither replay
 // them nor test passwords against them. The acceptor proves only a password that the dialer has proved, so connecting to
@@ -28,8 +35,9 @@ import (
 const (
 	flagsAt = 7
 
-	flagExchange = 1 << 0
-	flagProbe    = 1 << 1 // the dialer will hang up before its proof
+	flagExchange  = 1 << 0
+	flagProbe     = 1 << 1 // the dialer will hang up before its proof
+	flagPlaintext = 1 << 2 // in the answer: the offer has plaintext proofs, and a disclosure may follow
 )
 
 const maxOffered = 8
@@ -57,6 +65,15 @@ func (v *verdict) keyProof(k keys) proof {
 func (k keys) passwordProof(role string, password [sha256.Size]byte) proof {
 	k.secret = slices.Concat(k.secret, password[:])
 	return proof(k.proof(role + "'s password"))
+}
+
+func (k keys) plaintextProof(role string, password string) proof {
+	k.secret = slices.Concat(k.secret, []byte(password))
+	return proof(k.proof(role + "'s plaintext"))
+}
+
+func hasProof(proofs [maxOffered]proof, want proof) bool {
+	return slices.ContainsFunc(proofs[:], func(p proof) bool { return sameProof(p, want) })
 }
 
 func sameProof(a, b proof) bool { return hmac.Equal(a[:], b[:]) }
@@ -100,29 +117,73 @@ func (n *Net) dialerExchange(nc net.Conn, h *hello, a *answer) (keys, error) {
 	}
 	o.KeyProof = proof(k.proof("offer"))
 	offered := policy.Passwords[:min(len(policy.Passwords), maxOffered)]
+	var plaintexts [maxOffered]proof
 	for i, password := range offered {
-		o.Passwords[i] = k.passwordProof("dialer", password)
+		o.Passwords[i] = k.passwordProof("dialer", password.Hash)
+		if password.Text != "" {
+			plaintexts[i] = k.plaintextProof("dialer", password.Text)
+		}
 	}
-	if err := binary.Write(nc, binary.BigEndian, &o); err != nil {
+	message, _ := binary.Append(nil, binary.BigEndian, &o) // its size is fixed
+	if a[flagsAt]&flagPlaintext != 0 {
+		message, _ = binary.Append(message, binary.BigEndian, &plaintexts)
+	}
+	if _, err := nc.Write(message); err != nil {
 		return keys{}, fmt.Errorf("link: offer: %w", err)
 	}
-	var v verdict
-	if err := binary.Read(nc, binary.BigEndian, &v); err != nil {
-		return keys{}, fmt.Errorf("link: verdict: %w", err)
+	v, err := readVerdict(nc, k)
+	if err != nil {
+		return keys{}, err
 	}
-	if !sameProof(v.KeyProof, v.keyProof(k)) {
-		return keys{}, &refusal{reason: BadProof}
+	hashed := slices.IndexFunc(offered, func(p Password) bool { return sameProof(v.Password, k.passwordProof("acceptor", p.Hash)) })
+	hashProved := hashed >= 0
+	plaintextProved := slices.ContainsFunc(offered, func(p Password) bool {
+		return p.Text != "" && sameProof(v.Password, k.plaintextProof("acceptor", p.Text))
+	})
+	e.password = plaintextProved || hashProved && (policy.Newcomer || n.hasTLSSecret())
+	trusted := policy.Newcomer || n.isMember(id, e) // before admit, which may record the key
+	// This comes before the acceptor's verdict, so that the key is recorded when the acceptor dials back.
+	if !n.admit(id, o.Restriction, e) {
+		return keys{}, o.Restriction.refusalAfter(hashProved, false)
 	}
-	for _, password := range offered {
-		e.password = e.password || sameProof(v.Password, k.passwordProof("acceptor", password))
+	if !v.Admitted && hashProved && trusted && offered[hashed].Text != "" && a[flagsAt]&flagPlaintext != 0 {
+		if err := k.disclose(nc, offered[hashed]); err != nil {
+			return keys{}, err
+		}
+		if v, err = readVerdict(nc, k); err != nil {
+			return keys{}, err
+		}
 	}
-	switch {
-	case !n.admit(id, o.Restriction, e): // first, so that the key is recorded when the acceptor dials back
-		return keys{}, o.Restriction.refusal(false)
-	case !v.Admitted:
-		return keys{}, v.Restriction.refusal(true)
+	if !v.Admitted {
+		return keys{}, v.Restriction.refusalAfter(hashProved, true)
 	}
 	return n.forFrames(k, &o, &v, e), nil
+}
+
+func readVerdict(nc net.Conn, k keys) (v verdict, _ error) {
+	if err := binary.Read(nc, binary.BigEndian, &v); err != nil {
+		return v, fmt.Errorf("link: verdict: %w", err)
+	}
+	if !sameProof(v.KeyProof, v.keyProof(k)) {
+		return v, &refusal{reason: BadProof}
+	}
+	return v, nil
+}
+
+// commonPassword returns the password that the dialer has proved best, and whether both ends have its plaintext. Among hashes, the
+// dialer's order decides, because it offers those first that it can disclose.
+func (k keys) commonPassword(own []Password, hashes, plaintexts [maxOffered]proof) (common *Password, plaintext bool) {
+	best := maxOffered
+	for i, p := range own {
+		if p.Text != "" && hasProof(plaintexts, k.plaintextProof("dialer", p.Text)) {
+			return &own[i], true
+		}
+		want := k.passwordProof("dialer", p.Hash)
+		if at := slices.IndexFunc(hashes[:best], func(p proof) bool { return sameProof(p, want) }); at >= 0 {
+			common, best = &own[i], at
+		}
+	}
+	return common, false
 }
 
 // acceptorExchange authenticates the node that sent hello h with flagExchange.
@@ -130,6 +191,12 @@ func (n *Net) acceptorExchange(nc net.Conn, h *hello, a *answer) (keys, error) {
 	var o offer
 	if err := binary.Read(nc, binary.BigEndian, &o); err != nil {
 		return keys{}, fmt.Errorf("link: offer: %w", err)
+	}
+	var plaintexts [maxOffered]proof
+	if a[flagsAt]&flagPlaintext != 0 {
+		if err := binary.Read(nc, binary.BigEndian, &plaintexts); err != nil {
+			return keys{}, fmt.Errorf("link: offer: %w", err)
+		}
 	}
 	k, err := n.exchangeKeys(nc, h, a, &o, o.Key)
 	if err != nil {
@@ -140,20 +207,29 @@ func (n *Net) acceptorExchange(nc net.Conn, h *hello, a *answer) (keys, error) {
 	}
 	policy, e := n.policy(), evidence{key: o.Key, private: isPrivate(nc.RemoteAddr())}
 	v := verdict{Restriction: n.restriction(policy, nc.RemoteAddr(), false)}
-	for _, password := range policy.Passwords {
-		want := k.passwordProof("dialer", password)
-		if slices.ContainsFunc(o.Passwords[:], func(p proof) bool { return sameProof(p, want) }) {
-			e.password, e.proved, v.Password = true, password, k.passwordProof("acceptor", password)
-			break
+	common, plaintext := k.commonPassword(policy.Passwords, o.Passwords, plaintexts)
+	switch {
+	case plaintext:
+		e.password, e.proved, v.Password = true, common.Hash, k.plaintextProof("acceptor", common.Text)
+	case common != nil:
+		e.password, e.proved, v.Password = n.hasTLSSecret(), common.Hash, k.passwordProof("acceptor", common.Hash)
+	}
+	decide := func() error {
+		v.Admitted = n.admit(h.identity().ID, v.Restriction, e)
+		v.KeyProof = v.keyProof(k)
+		return binary.Write(nc, binary.BigEndian, &v)
+	}
+	err = decide()
+	if err == nil && !v.Admitted && common != nil && a[flagsAt]&flagPlaintext != 0 {
+		if e.password = k.disclosed(nc, common.Hash); e.password {
+			err = decide()
 		}
 	}
-	v.Admitted = n.admit(h.identity().ID, v.Restriction, e)
-	v.KeyProof = v.keyProof(k)
-	if err := binary.Write(nc, binary.BigEndian, &v); err != nil {
+	switch {
+	case err != nil:
 		return keys{}, fmt.Errorf("link: verdict: %w", err)
-	}
-	if !v.Admitted {
-		return keys{}, v.Restriction.refusal(false)
+	case !v.Admitted:
+		return keys{}, v.Restriction.refusalAfter(common != nil, false)
 	}
 	return n.forFrames(k, &o, &v, e), nil
 }

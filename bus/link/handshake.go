@@ -18,7 +18,7 @@ import (
 	"github.com/sextantdb/sextant/bus"
 )
 
-// The handshake is four messages of fixed size, so that a stranger can make us read 120 bytes and no more (441 with the
+// The handshake is four messages of fixed size, so that a stranger can make us read 120 bytes and no more (697 with the
 // key exchange of exchange.go). D dials, A
 // accepts; K is derived from the secret; integers are big-endian.
 //
@@ -125,7 +125,7 @@ func (n *Net) clientHandshake(ctx context.Context, raw net.Conn, expect bus.Node
 	copy(h[36:], expect[:])
 	crand.Read(h.nonce())
 	if n.opts.Access != nil {
-		h[flagsAt] |= flagExchange
+		h[flagsAt] |= flagExchange | flagPlaintext
 	}
 	if commit == nil {
 		h[flagsAt] |= flagProbe
@@ -229,7 +229,7 @@ func (n *Net) serverHandshake(ctx context.Context, raw net.Conn) (*conn, error) 
 	keys := n.keysFor(&h, &a)
 	copy(a.proof(), keys.proof("acceptor"))
 	if exchange {
-		a[flagsAt] = flagExchange
+		a[flagsAt] = flagExchange | h[flagsAt]&flagPlaintext
 		key := n.opts.Access.Keys.public()
 		copy(a.proof(), key[:])
 	}

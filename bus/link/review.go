@@ -132,7 +132,7 @@ func (n *Net) review() {
 }
 
 func (n *Net) passwordStillValid(e evidence) bool {
-	return e.password && slices.Contains(n.policy().Passwords, e.proved)
+	return e.password && slices.ContainsFunc(n.policy().Passwords, func(p Password) bool { return p.Hash == e.proved })
 }
 
 // requestProbe drops the request if too many wait: the member's next dial, or the next review, repeats it.

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -25,18 +27,42 @@ func TestBusAcceptsThePasswordsOfAdministrators(t *testing.T) {
 		return reply
 	}
 	require.Equal(t, "[ok ok]", probe(""))
-	for _, rules := range []string{"ops on >ops +cluster", "app on >app ~* +@all -@admin", "left off >left +@all", "default >main"} {
+	for _, rules := range []string{
+		"ops on >ops ~* &* +@all", "meet on >meet ~app:* +cluster", "app on >app ~* +@all -@admin", "left off >left ~* &* +@all", "default >main",
+		fmt.Sprintf("hashed on #%x ~* &* +@all", sha256.Sum256([]byte("hashed"))),
+	} {
 		require.Equal(t, "OK", admin.do(strings.Fields("ACL SETUSER "+rules)...))
 	}
 	require.Equal(t, "OK", admin.do("CONFIG", "SET", "masterauth", "replication"))
-	for _, password := range []string{"main", "ops", "replication"} {
+	for _, password := range []string{"main", "ops", "hashed", "replication"} {
 		require.Equal(t, "[ok ok]", probe(password), password)
 	}
-	for _, password := range []string{"", "wrong", "app", "left"} {
+	for _, password := range []string{"", "wrong", "meet", "app", "left"} {
 		require.Contains(t, probe(password), "no password in common", password)
 	}
-	require.Equal(t, "OK", admin.do("ACL", "SETUSER", "default", "nopass", "-@admin"))
-	require.Contains(t, probe(""), "no password in common", "anonymous clients may not add nodes")
+	require.Equal(t, "OK", admin.do("ACL", "SETUSER", "default", "nopass", "resetkeys"))
+	require.Contains(t, probe(""), "no password in common", "anonymous clients may not read keys")
+
+	require.Equal(t, "OK", admin.do("CONFIG", "SET", "masterauth", ""))
+	require.Equal(t, "2", admin.do("ACL", "DELUSER", "ops", "hashed"))
+	require.Equal(t, "OK", admin.do("ACL", "SETUSER", "default", "-@admin"))
+	for _, password := range []string{"", "meet"} {
+		require.Contains(t, probe(password), "no password in common", "only a restricted user may add nodes")
+	}
+}
+
+func TestNodeWithOnlyHashesWarns(t *testing.T) {
+	dir := t.TempDir()
+	write(t, dir, "users.acl", fmt.Sprintf("user default on #%x ~* &* +@all\n", sha256.Sum256([]byte("main"))))
+	c := serve(t, "cluster-enabled", "yes", "aclfile", filepath.Join(dir, "users.acl")).dial()
+	require.Equal(t, "OK", c.do("AUTH", "main"))
+	warns := func() bool { return strings.Contains(c.do("INFO", "health"), "bus-password-missing") }
+	eventually(t, warns, "the warning")
+	write(t, dir, "users.acl", "user default on >main ~* &* +@all\n")
+	for _, subcommand := range []string{"LOAD", "SAVE", "LOAD"} {
+		require.Equal(t, "OK", c.do("ACL", subcommand))
+	}
+	eventually(t, func() bool { return !warns() }, "the node keeps a password that it has seen")
 }
 
 func TestBusIsClosedIfClientsNeedCertificates(t *testing.T) {

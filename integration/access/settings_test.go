@@ -4,7 +4,6 @@ package access
 
 import (
 	"context"
-	"crypto/sha256"
 	"crypto/tls"
 	"encoding/json"
 	"fmt"
@@ -208,7 +207,7 @@ func (n *target) busHandshake(c caller) (bool, string) {
 	require.NoError(n.T, err)
 	o := link.Options{Self: link.Identity{ID: bus.NodeID{1}}, Owner: prober{}, HandshakeTimeout: proc.Patience}
 	if !c.keyless {
-		policy := link.Policy{Passwords: [][sha256.Size]byte{sha256.Sum256([]byte(c.password))}}
+		policy := link.Policy{Passwords: []link.Password{link.NewPassword(c.password)}}
 		o.Access = &link.Access{Keys: keys, Policy: func() link.Policy { return policy }, Members: func() []link.Target { return nil }}
 	}
 	if n.busUsesSecret() {

@@ -33,6 +33,7 @@ const (
 // notAlerted gives the reason why a warning has no alert.
 var notAlerted = map[string]string{
 	"audit-partial":                    onlyInTools,
+	"bus-password-missing":             advisory,
 	"cross-shard-writes-without-aof":   advisory,
 	"cross-shard-writes-without-fsync": advisory,
 	"formation-":                       "a node that stays in such a state is not ready, which fires SextantNodeNotReady",

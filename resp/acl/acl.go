@@ -44,6 +44,8 @@ type User struct {
 	SkipSanitize bool
 
 	passwords []hash
+	// plaintext has the passwords that were not given as hashes, and only if the user may do everything; see Plaintext.
+	plaintext map[hash]string
 	// selectors[0] are the user's own rules, the rest those in parentheses. A call is allowed if
 	// one of them allows all of it.
 	selectors []*Selector
@@ -62,6 +64,10 @@ func (u *User) Open() bool { return u.Enabled && u.NoPass }
 
 // MayAll reports whether u may do everything, so that nothing else needs to be asked.
 func (u *User) MayAll() bool { return u.all }
+
+// Plaintext returns the password of u that has the given hash, with which a node can join a cluster. It returns "" if the rules had
+// only the hash, or if u may not do everything.
+func (u *User) Plaintext(sum [sha256.Size]byte) string { return u.plaintext[sum] }
 
 // MayRead reports whether some selector lets the user read a key.
 func (u *User) MayRead(key []byte) bool {

@@ -13,7 +13,13 @@ func (l *List) Bytes() int64 { return l.bytes.Load() }
 
 // assign makes u, which may be nil, the user of a, and returns the previous one. REQUIRES: l.mu.
 func (l *List) assign(a *Account, u *User) (old *User) {
-	old = a.user.Swap(u)
+	if old = a.User(); old != nil && u != nil && len(old.plaintext) > 0 { // saved and shared rules have only the hashes
+		for p, password := range old.plaintext {
+			u.keepPlaintext(p, password)
+		}
+		u.finish()
+	}
+	a.user.Store(u)
 	l.bytes.Add(u.size() - old.size())
 	return old
 }
@@ -27,6 +33,9 @@ func (u *User) size() int64 {
 
 func (u *User) measure() int64 {
 	n := userBytes + len(u.Name) + textBytes*len(u.passwords)
+	for _, password := range u.plaintext {
+		n += textBytes + len(password)
+	}
 	for _, s := range u.selectors {
 		n += selectorBytes + textsBytes(s.channels) + textsBytes(s.rules) + 8*len(s.databases)
 		for _, k := range s.keys {

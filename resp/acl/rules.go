@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"unicode"
@@ -124,7 +125,7 @@ func newUser(name string, open bool) *User {
 // clone is a copy to be changed.
 func (u *User) clone() *User {
 	v := *u
-	v.passwords = slices.Clone(u.passwords)
+	v.passwords, v.plaintext = slices.Clone(u.passwords), maps.Clone(u.plaintext)
 	v.selectors = make([]*Selector, len(u.selectors))
 	for i, s := range u.selectors {
 		v.selectors[i] = s.clone()
@@ -145,10 +146,21 @@ func (s *Selector) clone() *Selector {
 	return &t
 }
 
+func (u *User) keepPlaintext(p hash, password string) {
+	if u.plaintext == nil {
+		u.plaintext = map[hash]string{}
+	}
+	u.plaintext[p] = strings.Clone(password) // it may be part of a whole ACL file
+}
+
 // finish derives what checks go by.
 func (u *User) finish() *User {
 	s := u.selectors[0]
 	u.all = s.allCommands && s.allKeys && s.allChannels && s.AllDatabases()
+	maps.DeleteFunc(u.plaintext, func(p hash, _ string) bool { return !u.all || !slices.Contains(u.passwords, p) })
+	if len(u.plaintext) == 0 {
+		u.plaintext = nil
+	}
 	u.bytes = u.measure()
 	return u
 }
@@ -203,6 +215,9 @@ func (e editor) one(rule string) error {
 		u.NoPass = false
 		if !slices.Contains(u.passwords, p) {
 			u.passwords = append(u.passwords, p)
+		}
+		if rule[0] == '>' {
+			u.keepPlaintext(p, rule[1:])
 		}
 		return nil
 	case '<', '!':

@@ -106,17 +106,28 @@ func Preflight(facts []Fact, reach []Reach) (out []Problem) {
 		out = append(out, p)
 	}
 	for _, r := range reach {
+		if onlyNewcomerCanProve(facts, reach, r) {
+			r.Bus = "ok"
+		}
 		for _, port := range []struct{ what, got string }{{"client port", r.Client}, {"bus port", r.Bus}} {
 			if port.got != "ok" {
 				advice := "Every node must reach both ports of every other: check bind, firewalls and address translation."
 				if strings.HasPrefix(port.got, "handshake failed") {
-					advice = "All nodes need the same password, cluster-bus-secret or tls-cluster setting; without any, set protected-mode no."
+					advice = "All nodes need the same masterauth, cluster-bus-secret or tls-cluster setting; without any, set protected-mode no."
 				}
 				out = append(out, Problem{facts[r.From].Addr, fmt.Sprintf("cannot reach the %s of %s: %s", port.what, facts[r.To].Addr, port.got), advice})
 			}
 		}
 	}
 	return out
+}
+
+// onlyNewcomerCanProve reports whether r is a member's failure to prove a password to a new node that can join nevertheless. The new
+// node dials, so a member needs only the password's hash, which is all that release 0.11.0 proves.
+func onlyNewcomerCanProve(facts []Fact, reach []Reach, r Reach) bool {
+	passwordRefused := strings.HasPrefix(r.Bus, "handshake failed") && strings.Contains(r.Bus, "masterauth")
+	return passwordRefused && facts[r.From].Member && !facts[r.To].Member &&
+		slices.ContainsFunc(reach, func(back Reach) bool { return back.From == r.To && back.Bus == "ok" })
 }
 
 // LockedOut are the nodes that could not log in at a primary. Only a cluster with replicas minds.

@@ -14,8 +14,10 @@ import (
 
 	"github.com/sextantdb/sextant/bus/link"
 	"github.com/sextantdb/sextant/cluster/core"
+	"github.com/sextantdb/sextant/cluster/membership/health"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/host"
+	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
 )
@@ -30,6 +32,13 @@ type busGuard struct {
 	acl   *acl.List
 	table *command.Table
 }
+
+// busGuard returns the guard of this node's bus. REQUIRES: Attach has set the table.
+func (c *Mode) busGuard() busGuard {
+	return busGuard{Env: c.Env, agent: c.agent, acl: c.ACL, table: c.table}
+}
+
+func (c *Mode) busFindings() []health.Finding { return c.busGuard().findings() }
 
 func (g busGuard) access(v *config.Values) (*link.Access, error) {
 	path := v.Path(v.ClusterConfigFile) + keyFileSuffix
@@ -60,33 +69,63 @@ func loadKeyring(path string) (*link.Keyring, error) {
 	return link.ParseKeyring(encoded)
 }
 
-// policy admits peers that know masterauth or the password of a user who may add nodes.
-func (g busGuard) policy() link.Policy {
-	v, def := g.Config.Now(), g.acl.Default().User()
-	p := link.Policy{Protected: v.ProtectedMode && def.NoPass}
-	add := func(hash [sha256.Size]byte) {
-		if !slices.Contains(p.Passwords, hash) {
-			p.Passwords = append(p.Passwords, hash)
-		}
-	}
+// passwords returns masterauth and the passwords of the users who may do everything, as a member can. Those whose plaintext this node
+// has come first.
+func (g busGuard) passwords(v *config.Values) []link.Password {
+	var all []link.Password
 	if v.MasterAuth != "" {
-		add(sha256.Sum256([]byte(v.MasterAuth)))
+		all = append(all, link.NewPassword(v.MasterAuth))
 	}
-	for _, u := range append([]*acl.User{def}, g.acl.Users()...) {
-		if !g.mayAddNodes(u) {
+	var hashes []link.Password
+	for _, u := range append([]*acl.User{g.acl.Default().User()}, g.acl.Users()...) {
+		if !u.Enabled || !u.MayAll() {
 			continue
 		}
-		for _, text := range u.Passwords() {
-			if hash, err := hex.DecodeString(text); err == nil {
-				add([sha256.Size]byte(hash))
+		for _, digits := range u.Passwords() {
+			hash, _ := hex.DecodeString(digits)
+			p := link.Password{Hash: [sha256.Size]byte(hash)}
+			if p.Text = u.Plaintext(p.Hash); p.Text != "" {
+				all = append(all, p)
+			} else {
+				hashes = append(hashes, p)
 			}
 		}
 	}
-	needsPassword := !def.Open() || !g.mayAddNodes(def) && len(p.Passwords) > 0
+	seen := map[[sha256.Size]byte]bool{}
+	return slices.DeleteFunc(append(all, hashes...), func(p link.Password) bool {
+		repeated := seen[p.Hash]
+		seen[p.Hash] = true
+		return repeated
+	})
+}
+
+// policy closes the bus if it would give a peer more than the client port gives to an anonymous client.
+func (g busGuard) policy() link.Policy {
+	v, def, view := g.Config.Now(), g.acl.Default().User(), g.agent.View()
+	p := link.Policy{Protected: v.ProtectedMode && def.NoPass, Passwords: g.passwords(v)}
+	p.Newcomer = !slices.ContainsFunc(view.Nodes, func(n topology.Node) bool { return n.SlotCount > 0 || !n.Myself && !n.Handshake })
+	meetNeedsPassword := !g.mayAddNodes(def) && slices.ContainsFunc(g.acl.Users(), func(u *acl.User) bool {
+		return g.mayAddNodes(u) && len(u.Passwords()) > 0
+	})
+	needsPassword := !def.Open() || !def.MayAll() && len(p.Passwords) > 0 || meetNeedsPassword
 	// With tls-cluster, the bus checks the certificates itself.
 	onlyClientsNeedCertificates := v.Port == 0 && v.TLSPort != 0 && v.TLSAuthClients == config.TLSAuthYes && !v.TLSCluster
 	p.Required = v.ClusterBusAuth == config.BusAuthHMAC && (v.ClusterBusSecret != "" || needsPassword || onlyClientsNeedCertificates)
 	return p
+}
+
+// findings warns if a new node with this node's configuration could not join.
+func (g busGuard) findings() []health.Finding {
+	p := g.policy()
+	canProve := g.Config.Now().ClusterBusSecret != "" || len(p.Passwords) > 0 && p.Passwords[0].Text != ""
+	if !p.Required || canProve {
+		return nil
+	}
+	return []health.Finding{{
+		Code: "bus-password-missing", Severity: health.Warning, ClusterWide: true,
+		Summary: "a node has no bus password, or only hashes, so a new node with its configuration cannot join",
+		Advice:  "Set the same masterauth on all nodes, in their configuration and with CONFIG SET.",
+	}}
 }
 
 func (g busGuard) mayAddNodes(u *acl.User) bool {

@@ -176,7 +176,7 @@ func (c *Mode) Attach(table *command.Table, disp *dispatch.Dispatcher, srv *serv
 	c.feed.Attach(disp)
 	c.standby.Attach(disp)
 	c.endpoint.Attach(disp, srv)
-	if err := c.wire.open(c.Config.Now(), c.TLS, busGuard{Env: c.Env, agent: c.agent, acl: c.ACL, table: table}, c.relay); err != nil {
+	if err := c.wire.open(c.Config.Now(), c.TLS, c.busGuard(), c.relay); err != nil {
 		return err
 	}
 	c.shared.attach(disp, c.tickets.IsMember, overlay.Node{

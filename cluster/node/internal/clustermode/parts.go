@@ -91,6 +91,6 @@ func (c *Mode) Parts() Parts {
 		Mover:          c.moverCluster(), SingleShard: c.singleShard, DiscardCopy: c.transfers.DiscardCopy,
 		View:     c.agent.View,
 		Metrics:  []metrics.Source{metrics.Cluster{View: c.agent.View, Failovers: c.failovers.Load}},
-		Findings: []func() []health.Finding{c.shared.findings, c.formation.findings, c.shape.Findings, c.crossShardFindings, c.durabilityFindings, c.fsyncFindings, c.groups.Findings},
+		Findings: []func() []health.Finding{c.shared.findings, c.busFindings, c.formation.findings, c.shape.Findings, c.crossShardFindings, c.durabilityFindings, c.fsyncFindings, c.groups.Findings},
 	}
 }
