@@ -222,8 +222,19 @@ func (c *Commands) RegisterErrorstats(s *stat.Section) {
 			}
 		}
 	}
-	s.Labelled("errors_total", "error replies by their first word", stat.Count, "code", func(emit func(string, float64)) {
-		each(func(code string, n int64) { emit(code, float64(n)) })
+	s.Labelled("errors_total", "error replies by their first word, or other if that is not in capitals", stat.Count, "code", func(emit func(string, float64)) {
+		var other int64
+		each(func(code string, n int64) {
+			// Metrics need no login, and a script's error can begin with a key or a value.
+			if strings.Trim(code, "ABCDEFGHIJKLMNOPQRSTUVWXYZ_") == "" {
+				emit(code, float64(n))
+			} else {
+				other += n
+			}
+		})
+		if other > 0 {
+			emit("other", float64(other))
+		}
 	})
 	s.Rows("error replies by code", func(emit func(name, value string)) {
 		each(func(code string, n int64) { emit("errorstat_"+infoName(code), "count="+strconv.FormatInt(n, 10)) })

@@ -49,6 +49,8 @@ type Finding struct {
 	// ClusterWide marks a published finding that is not about the node that reports it. Assess lists it once, and does not
 	// prefix the summary with that node's address.
 	ClusterWide bool `json:"cluster_wide,omitempty"`
+	// Private marks a published finding whose text can quote a key, a value or an argument. The console shows it only after a login.
+	Private bool `json:"private,omitempty"`
 }
 
 // IsProblem reports whether f makes the state worse than healthy.

@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -16,5 +17,5 @@ func TestPreflightNeedsThePasswordOnlyFromTheNewNode(t *testing.T) {
 	require.Len(t, problems("ok", "handshake failed: protected mode"), 1)
 	require.Len(t, problems(refused, "ok"), 1)
 	require.Len(t, problems(refused, refused), 2)
-	require.Contains(t, problems(refused, refused)[0].Advice, "masterauth")
+	require.Contains(t, fmt.Sprint(problems("handshake failed", "ok")), "same masterauth")
 }

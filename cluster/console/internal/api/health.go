@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -117,13 +118,20 @@ func (s *server) ownReport() *health.Report {
 	return s.Health()
 }
 
-// visibleReport hides the errors of the archiver and the follower without a login, because they name buckets and paths.
+// visibleReport hides the errors of the archiver and the follower without a login, because they name buckets and paths. It also
+// hides the text of private findings.
 func visibleReport(r *health.Report, loggedIn bool) *health.Report {
 	const hidden = "log in to see the error"
 	if loggedIn {
 		return r
 	}
 	r = new(*r)
+	r.Published = slices.Clone(r.Published)
+	for i := range r.Published {
+		if f := &r.Published[i]; f.Private {
+			f.Summary, f.Advice = f.Code+": log in to see the details", ""
+		}
+	}
 	if r.ArchiveProblem != "" {
 		r.ArchiveProblem = hidden
 	}

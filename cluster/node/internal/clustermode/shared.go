@@ -216,7 +216,7 @@ func (s *sharedState) status() *shared.Status { return s.replica.Load().Status()
 func (s *sharedState) findings() (findings []health.Finding) {
 	if problem := s.status().Problem; problem != "" {
 		findings = append(findings, health.Finding{
-			Code: "shared-state-failed", Severity: health.Degraded, Summary: problem,
+			Code: "shared-state-failed", Severity: health.Degraded, Summary: problem, Private: true,
 			Advice: "Remove the cause, change the item through the endpoint, or release it with SHAREDSTATE RELEASE.",
 		})
 	}

@@ -40,7 +40,9 @@ type Config struct {
 	Statements     []sentinel.Statement
 	statementLines []string        // their locations
 	named          map[string]bool // the directives that the configuration sets; immutable
-	unprotected    bool            // LoadOptions.Unprotected applies; immutable
+	// includedSecrets has the values that included files give to secret directives, which CONFIG REWRITE must not copy. Immutable.
+	includedSecrets map[string]string
+	unprotected     bool // LoadOptions.Unprotected applies; immutable
 	// UserLines returns the arguments of the user lines that CONFIG REWRITE writes. If it is nil,
 	// the existing lines are kept. Immutable once the node serves.
 	UserLines func() []string

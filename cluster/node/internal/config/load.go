@@ -224,6 +224,7 @@ func (c *Config) parseLine(v *Values, line string, in setting) error {
 	case len(args) == 1 && slices.Contains(obsolete, name):
 		return nil
 	case name == "include" && len(args) == 1:
+		defer c.noteIncludedSecrets(*v, v)
 		return c.include(v, args[0], in)
 	case name == "rename-command" && len(args) == 2:
 		c.Renames = append(c.Renames, command.Rename{From: args[0], To: args[1]})
@@ -239,6 +240,18 @@ func (c *Config) parseLine(v *Values, line string, in setting) error {
 		return nil
 	}
 	return errors.New("Bad directive or wrong number of arguments")
+}
+
+// noteIncludedSecrets records the secrets that an included file has changed.
+func (c *Config) noteIncludedSecrets(before Values, after *Values) {
+	if c.includedSecrets == nil {
+		c.includedSecrets = map[string]string{}
+	}
+	for _, d := range c.table {
+		if d.flags&secret != 0 && d.get(&before) != d.get(after) {
+			c.includedSecrets[d.name] = d.get(after)
+		}
+	}
 }
 
 // declare reads a user line.

@@ -39,7 +39,7 @@ func (c *Config) rewrite(all bool) resp.Error {
 func (c *Config) rewritten(old string, all bool) string {
 	lines := splitLines(old)
 	at := map[string][]int{} // primary name → its lines not yet used
-	signed := false
+	signed, includes := false, false
 	for i, line := range lines {
 		line = strings.Trim(line, "\r\n\t ")
 		lines[i] = line
@@ -66,7 +66,9 @@ func (c *Config) rewritten(old string, all bool) string {
 			at[name] = append(at[name], i)
 		case name == "loadmodule" && len(words) > 1: // directives replace its arguments
 			lines[i] = JoinArgs(words[:2]...)
-		case name != "include" && name != "user" && name != "rename-command":
+		case name == "include":
+			includes = true
+		case name != "user" && name != "rename-command":
 			lines[i] = "# ??? " + line
 		}
 	}
@@ -89,7 +91,8 @@ func (c *Config) rewritten(old string, all bool) string {
 	}
 	initial := usual.Now()
 	for _, d := range c.table {
-		if comesFromPasswordFile(v, d.name) {
+		value, isIncluded := c.includedSecrets[d.name]
+		if comesFromPasswordFile(v, d.name) || includes && isIncluded && value == d.get(v) {
 			continue
 		}
 		texts, force := []string{d.get(v)}, d.get(v) != d.get(initial)

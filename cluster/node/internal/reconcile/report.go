@@ -66,6 +66,7 @@ func (r *Reconciler) Findings() (findings []health.Finding) {
 	}
 	if p.Problem != "" {
 		add(health.ShapeDegraded.Code, health.Degraded, "the cluster does not have its shape: "+p.Problem, "")
+		findings[0].Private = p.Record.Last.Error != "" // the refusal of a slot move can name a key
 	}
 	if p.Next != "" {
 		add("shape-changing", health.Warning, fmt.Sprintf("next step towards shape version %d: %s", p.Record.Version, p.Next), "")

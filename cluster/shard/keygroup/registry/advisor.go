@@ -187,7 +187,7 @@ func (a *Advisor) remedy(scripts []script) string {
 	return strings.Join(sentences, " ")
 }
 
-// describe names the first scripts. It omits their keys, because the HTTP port shows findings without a login.
+// describe names the first scripts. It omits their keys, because a user who may run INFO need not have access to them.
 func describe(scripts []script) string {
 	return describeWith(scripts, func(script) string { return "" })
 }

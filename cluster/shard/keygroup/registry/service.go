@@ -312,7 +312,7 @@ func (s *Service) Findings() (found []health.Finding) {
 			missing[i] = keygroup.Typed(line)
 		}
 		found = append(found, health.Finding{
-			Code: "key-group-missing", Severity: health.Degraded,
+			Code: "key-group-missing", Severity: health.Degraded, Private: true,
 			Summary: "the cluster lacks the key groups of this node's configuration or data files: " + problem,
 			Advice:  "Remove the cause, then run KEYGROUP ADD " + strings.Join(missing, " and KEYGROUP ADD "),
 		})
@@ -327,7 +327,7 @@ func (s *Service) Findings() (found []health.Finding) {
 	}
 	if scripts := s.Advisor.open(costly); len(scripts) > 0 {
 		found = append(found, health.Finding{
-			Code: "script-copies-values", Severity: health.Warning,
+			Code: "script-copies-values", Severity: health.Warning, Private: true,
 			Summary: "scripts across slots copy large values on every call, and fail above cluster-cross-shard-max-size",
 			Advice:  s.Advisor.remedy(scripts),
 		})
@@ -335,7 +335,7 @@ func (s *Service) Findings() (found []health.Finding) {
 	// Without a refusal, nobody may want a second shard.
 	if scripts := s.blockingScripts(); len(scripts) > 0 && s.Advisor.refused.Load() {
 		found = append(found, health.Finding{
-			Code: "script-needs-one-shard", Severity: health.Warning,
+			Code: "script-needs-one-shard", Severity: health.Warning, Private: true,
 			Summary: "the only shard keeps its slots, because undeclared keys would fail with a second one: " + describe(scripts),
 			Advice:  s.adviseSecondShard(scripts),
 		})
