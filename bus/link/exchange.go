@@ -221,7 +221,8 @@ func (n *Net) acceptorExchange(nc net.Conn, h *hello, a *answer) (keys, error) {
 	}
 	err = decide()
 	if err == nil && !v.Admitted && common != nil && a[flagsAt]&flagPlaintext != 0 {
-		if e.password = k.disclosed(nc, common.Hash); e.password {
+		e.password = k.disclosed(nc, common.Hash)
+		if e.password {
 			err = decide()
 		}
 	}

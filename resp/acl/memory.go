@@ -13,7 +13,8 @@ func (l *List) Bytes() int64 { return l.bytes.Load() }
 
 // assign makes u, which may be nil, the user of a, and returns the previous one. REQUIRES: l.mu.
 func (l *List) assign(a *Account, u *User) (old *User) {
-	if old = a.User(); old != nil && u != nil && len(old.plaintext) > 0 { // saved and shared rules have only the hashes
+	old = a.User()
+	if old != nil && u != nil && len(old.plaintext) > 0 { // saved and shared rules have only the hashes
 		for p, password := range old.plaintext {
 			u.keepPlaintext(p, password)
 		}

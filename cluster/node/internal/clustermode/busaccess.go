@@ -84,7 +84,8 @@ func (g busGuard) passwords(v *config.Values) []link.Password {
 		for _, digits := range u.Passwords() {
 			hash, _ := hex.DecodeString(digits)
 			p := link.Password{Hash: [sha256.Size]byte(hash)}
-			if p.Text = u.Plaintext(p.Hash); p.Text != "" {
+			p.Text = u.Plaintext(p.Hash)
+			if p.Text != "" {
 				all = append(all, p)
 			} else {
 				hashes = append(hashes, p)

@@ -20,13 +20,20 @@ func TestLabelsFromClientsCannotBreakAScrape(t *testing.T) {
 	var stats stat.Registry
 	section, commands := stats.Section("s", "S", stat.Default), observe.NewCommands(nil, 1)
 	commands.RegisterErrorstats(section)
-	for _, code := range []string{"id:\xff", "id:\xfe", "a\"\\\n"} {
+	labels := []string{"id:\xff", "id:\xfe", "a\"\\\n"}
+	for _, code := range labels {
 		commands.CountError(code, true)
 	}
+	section.Labelled("calls_total", "", stat.Count, "name", func(emit func(string, float64)) {
+		for _, label := range labels {
+			emit(label, 1)
+		}
+	})
 	section.Labelled("lag", "", stat.Gauge, "replica", func(emit func(string, float64)) { emit("twin", 7); emit("twin", 3) })
 	text := scrape(t, &stats, commands)
-	require.Contains(t, text, "sextant_errors_total{code=\"id:\uFFFD\"} 2\n")
-	require.Contains(t, text, `sextant_errors_total{code="a\"\\\n"} 1`)
+	require.Contains(t, text, `sextant_errors_total{code="other"} 3`)
+	require.Contains(t, text, "sextant_calls_total{name=\"id:\uFFFD\"} 2\n")
+	require.Contains(t, text, `sextant_calls_total{name="a\"\\\n"} 1`)
 	require.Contains(t, text, `sextant_lag{replica="twin"} 7`)
 }
 
