@@ -51,6 +51,20 @@ func TestBusAcceptsThePasswordsOfAdministrators(t *testing.T) {
 	}
 }
 
+func TestOnlyAnEmptyNodeTrustsAHash(t *testing.T) {
+	holder, c := serve(t, "cluster-enabled", "yes"), serve(t, "cluster-enabled", "yes", "requirepass", "main").dial()
+	require.Equal(t, "OK", holder.dial().do("ACL", "SETUSER", "default", fmt.Sprintf("#%x", sha256.Sum256([]byte("main")))))
+	require.Equal(t, "OK", c.do("AUTH", "main"))
+	awaitProbe := func(want string) {
+		eventually(t, func() bool {
+			return strings.Contains(c.do("CLUSTER", "PROBE", "127.0.0.1", strconv.Itoa(holder.port)), want)
+		}, "a probe that says %s", want)
+	}
+	awaitProbe("[ok ok]")
+	require.Equal(t, "OK", c.do("CLUSTER", "ADDSLOTSRANGE", "0", "16383"))
+	awaitProbe("hash is not enough")
+}
+
 func TestNodeWithOnlyHashesWarns(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir, "users.acl", fmt.Sprintf("user default on #%x ~* &* +@all\n", sha256.Sum256([]byte("main"))))
