@@ -254,12 +254,13 @@ func (l *leader) startRound(rec *bus.Rec, reason bus.VoteReason) {
 	}
 }
 
-// rivalsPreempted counts the running nodes of the shard that this one would preempt. It skips that many epochs, because candidates that
+// rivalsPreempted counts the nodes that could stand and that this one would preempt. It skips that many epochs, because candidates that
 // request the same epoch cannot preempt each other, and on slow disks no random pause keeps their requests apart.
 func (l *leader) rivalsPreempted() (n uint64) {
 	own := contender{l.self, l.data.stat().Position()}
 	for _, p := range l.members.nodes {
-		if p != l.me && l.live.reportsCopy(p, l.shard()) && own.preempts(contender{p.row.ID, p.stat.Position()}) {
+		rival := p != l.me && l.live.reportsCopy(p, l.shard()) && l.copies.mayStand(p, l.chosen.myRec())
+		if rival && own.preempts(contender{p.row.ID, p.stat.Position()}) {
 			n++
 		}
 	}
