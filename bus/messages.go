@@ -274,6 +274,9 @@ const (
 	FreezeRegisters
 	// FreezeLeases stops the renewals too, after the next configuration has been chosen.
 	FreezeLeases
+	// FreezeNothing precedes a new era. Any member answers at once, with the newest record of each shard that it has accepted or
+	// knows to be chosen.
+	FreezeNothing
 )
 
 // Freeze stops a voter of version Ver for a change of the set and reads its state.

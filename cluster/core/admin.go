@@ -69,7 +69,7 @@ func (m *Machine) onAdmin(a *Admin) {
 		m.follow(func(r *bus.Row) { r.Unchanged, r.Exit = uint64(a.Epoch), m.leader.exitNotice(a) })
 		m.reply(a.Tok, "")
 	case AdminRecover:
-		m.reply(a.Tok, m.recoverQuorum())
+		m.recoverQuorum(a.Tok)
 	case AdminAutoVoters:
 		if m.pinned {
 			m.orderVoters([]bus.NodeID{}, a.Tok)

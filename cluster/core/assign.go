@@ -77,7 +77,7 @@ func (m *Machine) adminSlots(a *Admin) {
 		m.assigner.unassign(a, set)
 	default:
 		if !owned.Empty() && m.quorumLost() { // redis-cli --cluster fix takes the slots of unreachable primaries
-			m.beginEra("CLUSTER ADDSLOTS")
+			m.recovery.begin("CLUSTER ADDSLOTS", 0)
 		}
 		m.prop.keep(&set)
 		m.prop.wantSlots(slotOp{tok: a.Tok, set: set, to: m.me.row.Shard, free: true, taken: owned, abandoned: abandoned})

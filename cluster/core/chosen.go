@@ -53,6 +53,14 @@ func (c *chosenState) rec(shard bus.ShardID) *bus.Rec {
 // myRec returns the record of this node's shard.
 func (c *chosenState) myRec() *bus.Rec { return c.rec(c.shard()) }
 
+// registers returns the records as a voter would hold them.
+func (c *chosenState) registers() (regs []bus.Register) {
+	for _, rec := range c.recs {
+		regs = append(regs, bus.Register{Shard: rec.Shard, Promised: rec.Epoch, Rec: rec})
+	}
+	return regs
+}
+
 // storeRec stores r unless it is outdated, malformed or of another era. replaced is nil if r is the shard's first record.
 func (c *chosenState) storeRec(r *bus.Rec) (replaced *bus.Rec, stored bool) {
 	if c.formed() && Era(r.VoterVer) != Era(c.voterVer) {

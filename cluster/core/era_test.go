@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/topology"
 )
 
@@ -24,4 +25,21 @@ func TestRestartDropsTheVoterStateOfAnEarlierEra(t *testing.T) {
 	require.NoError(t, m.Check())
 	require.Equal(t, x.m.voterVer, m.voterVer)
 	require.Empty(t, m.voter.regs)
+}
+
+// The primary and another voter accepted the removal of a replica, and the primary died before it announced the result.
+func TestNewEraStartsFromTheNewestRecordInReach(t *testing.T) {
+	n, x, _ := sixWithData(t)
+	primary, witness := n.nodes[1], n.nodes[3]
+	removal := *primary.m.myRec()
+	removal.Seq, removal.ISR = removal.Seq+1, []bus.Member{removal.Primary}
+	for _, i := range []int{1, 2, 5} {
+		n.nodes[i].kill()
+	}
+	n.run(10 * Second)
+	witness.m.voter.register(removal.Shard).Rec = removal
+
+	x.ok(Admin{Kind: AdminRecover})
+	require.NotZero(t, Era(x.m.voterVer))
+	require.Equal(t, removal.ISR, x.m.rec(removal.Shard).ISR)
 }

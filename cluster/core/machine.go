@@ -30,6 +30,7 @@
 //	former           form.go        the choice of the first voters
 //	voterPlanner     policy.go      the voter configuration that the topology calls for
 //	changer          change.go      changes of the voter configuration
+//	recovery         era.go         the records of the reachable nodes, before an operator replaces a lost quorum
 //	stepDown         stepdown.go    the write pause and the end of the lease, when a primary must leave
 //	departures       leave.go       the waits before a shutdown, reset or removal
 //
@@ -104,6 +105,7 @@ type Machine struct {
 	form       former
 	plan       voterPlanner
 	change     changer
+	recovery   recovery
 	stepDown   stepDown
 	departures departures
 
@@ -357,6 +359,7 @@ func (m *Machine) settle() {
 			m.tick()
 			continue
 		}
+		m.recoveryStep()
 		m.departureStep()
 		if m.dormant() {
 			break
@@ -550,6 +553,7 @@ func (m *Machine) dispatch(p *peer, msg *bus.Msg) {
 		}
 	case *bus.Frozen:
 		m.change.onFrozen(p, b)
+		m.recovery.onAnswer(p, b)
 	case *bus.SetAccepted:
 		m.change.onSetAccepted(p, b)
 	case *bus.Installed:

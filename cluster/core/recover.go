@@ -22,18 +22,20 @@ func (m *Machine) quorumLost() bool {
 	})
 }
 
+const quorumReachable = "ERR a quorum of the voters is reachable"
+
 // recoverQuorum is CLUSTER VOTERS RECOVER.
-func (m *Machine) recoverQuorum() (refusal string) {
+func (m *Machine) recoverQuorum(tok uint64) {
 	switch {
 	case !m.formed():
-		return "ERR the cluster has no voters yet"
+		m.reply(tok, "ERR the cluster has no voters yet")
 	case m.live.quorumResponsive():
-		return "ERR a quorum of the voters is reachable"
+		m.reply(tok, quorumReachable)
 	case !m.quorumLost():
-		return fmt.Sprintf("TRYAGAIN The missing voters have been unreachable for less than %d ms", m.t()/Millisecond)
+		m.reply(tok, fmt.Sprintf("TRYAGAIN The missing voters have been unreachable for less than %d ms", m.t()/Millisecond))
+	default:
+		m.recovery.begin("CLUSTER VOTERS RECOVER", tok)
 	}
-	m.beginEra("CLUSTER VOTERS RECOVER")
-	return ""
 }
 
 // tickForgotten follows the Redis procedure for a lost majority: once an operator has forgotten
@@ -46,7 +48,7 @@ func (m *Machine) tickForgotten() {
 	shards, _ := m.plan.votingShards()
 	alive := slices.DeleteFunc(primariesOf(shards), func(id bus.NodeID) bool { return !m.live.mayAnswer(id) })
 	if 2*len(alive) > len(shards) && alive[0] == m.self {
-		m.beginEra("CLUSTER FORGET")
+		m.recovery.begin("CLUSTER FORGET", 0)
 	}
 }
 

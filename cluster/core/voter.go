@@ -448,8 +448,8 @@ func (v *voter) otherProcessExcluded() bool {
 }
 
 // rebuild recreates lost state from the chosen values, if too few other voters have kept theirs to form a quorum. Lost promises
-// matter only through the nodes that received them, and all nodes agree with this one. The rebuilt voter is frozen: it only
-// passes its state to the next version. life.go has the full argument.
+// matter only through the nodes that received them, and all nodes agree with this one. The rebuilt voter keeps the promises that
+// it still has, and is frozen: it only passes its state to the next version. life.go has the full argument.
 func (v *voter) rebuild() {
 	c := v.chosen
 	keptState := func(id bus.NodeID) bool {
@@ -459,13 +459,11 @@ func (v *voter) rebuild() {
 	if c.quorumOf(keptState) || !v.rules.mayRebuildVoter(v.live) {
 		return
 	}
+	earlier := v.durableRegisters()
 	v.clear()
 	v.ver, v.config, v.frozen, v.frozenAt = c.voterVer, c.voterConfig, true, v.now
 	v.slots = bus.SlotReg{Ver: c.slots.ver, Spans: c.slots.spans()}
-	for _, rec := range c.recs {
-		r := v.register(rec.Shard)
-		r.Promised, r.Rec = rec.Epoch, rec
-	}
+	v.merge(slices.Concat(earlier, c.registers()), &bus.SlotReg{})
 	v.quarantine(v.now + v.t())
 	v.out.saveAll = true
 	v.out.event(EvVoterSet, v.self, 0, "version %d lost its quorum state; rebuilding it from all %d nodes", v.ver, len(v.members.nodes))

@@ -37,6 +37,7 @@ func newMachine(cfg Config, now Mono) *Machine {
 	m.form = former{env: e, members: members, live: live, chosen: chosen, owners: &m.owners, data: &m.data, out: out}
 	m.plan = voterPlanner{env: e, members: members, live: live, chosen: chosen, owners: &m.owners, voter: &m.voter.voterState, departures: &m.departures.queue}
 	m.change = changer{env: e, members: members, live: live, chosen: chosen, voter: &m.voter, plan: &m.plan, out: out}
+	m.recovery = recovery{env: e, members: members, live: live, chosen: chosen, voter: &m.voter.voterState, out: out}
 	m.stepDown = stepDown{env: e, members: members, live: live, chosen: chosen, data: &m.data, copies: &m.copies, leader: &m.leader, out: out}
 	m.departures = departures{env: e, members: members, live: live, chosen: chosen, data: &m.data, leader: &m.leader, stepDown: &m.stepDown,
 		change: &m.change.changeState, plan: &m.plan, out: out}
@@ -50,6 +51,8 @@ func (m *Machine) onVoterRequest(p *peer, msg *bus.Msg) {
 			m.install(b)
 		}
 		m.voter.confirmInstall(p, b)
+	} else if b, ok := msg.Body.(*bus.Freeze); ok && b.Scope == bus.FreezeNothing {
+		m.recovery.answer(p, b)
 	} else {
 		m.voter.step(p, msg)
 	}

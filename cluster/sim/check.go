@@ -53,8 +53,6 @@ type checker struct {
 
 	regrouped map[bus.ShardID]core.Mono // when a move of a key group last added a key to a shard, or deleted one from it
 
-	lastOfEra map[shardEra]bus.Rec // the newest decided record, also of a void era
-
 	rounds map[round]*ballotBox // votes that candidates have been given
 
 	codec *bus.Codec
@@ -107,7 +105,6 @@ func (c *checker) init(w *World) {
 	c.owner, c.slotBy = make([]bus.ShardID, w.p.Keys), make([]slotServed, w.p.Keys)
 	c.last, c.sure = map[bus.ShardID]*write{}, make([]uint64, w.p.Keys)
 	c.moves, c.regrouped = make([]int, w.p.Keys), map[bus.ShardID]core.Mono{}
-	c.lastOfEra = map[shardEra]bus.Rec{}
 	c.floors, c.renewals = map[bus.ShardID]bus.Position{}, map[bus.ShardID]bus.Marker{}
 	c.handoffs, c.lostAt, c.moved = map[int]handoff{}, map[bus.ShardID]core.Mono{}, map[bus.ShardID]slotMove{}
 }
@@ -230,7 +227,6 @@ func (c *checker) voterStep(p *proc, old *core.Inspect, e *core.Effects, changed
 	rebuilt := slices.ContainsFunc(e.Events, func(ev core.Event) bool { return ev.Kind == core.EvVoterSet && ev.Node == p.id })
 	if rebuilt && p.insp.IsVoter && old.VoterVer == p.insp.VoterVer {
 		c.recalled(p)
-		p.rebuiltIn = p.insp.Installed
 	}
 	j := 0
 	for i := range p.insp.Regs {
@@ -406,7 +402,6 @@ func (c *checker) unpack(s string) bus.Body {
 // record: 1, 7.
 func (c *checker) record(p *proc, r *bus.Rec) {
 	w := c.w
-	c.noteLastOfEra(r)
 	if c.void(r.VoterVer) {
 		return
 	}
@@ -610,10 +605,6 @@ func (c *checker) remember(p *proc) {
 	w := c.w
 	if c.void(p.insp.VoterVer) {
 		return
-	}
-	if p.rebuiltIn != 0 && p.insp.Installed >= p.rebuiltIn { // an exemption: a rebuild drops the promises of earlier versions
-		p.rebuiltIn = 0
-		delete(c.regs, p.id)
 	}
 	mem := c.regs[p.id]
 	if mem == nil {

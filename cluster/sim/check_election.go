@@ -38,8 +38,7 @@ func (c *checker) judge(p *proc, rec *bus.Rec) {
 		return
 	}
 	round.judged, p.claimedAt = true, c.w.now
-	lacking := slices.DeleteFunc(p.data.lacks(c.last[rec.Shard]), func(x *write) bool { return c.removalDiscarded(p, rec.Shard, x) })
-	if x := firstOwed(lacking); x != nil {
+	if x := firstOwed(p.data.lacks(c.last[rec.Shard])); x != nil {
 		objection, name := "", staleCopyWon
 		for i := range bases {
 			l := loss{c, p, &bases[i], x}
@@ -57,34 +56,6 @@ func (c *checker) judge(p *proc, rec *bus.Rec) {
 	}
 	c.w.counts.ColdStarts += uint64(b2i(round.reason == bus.VoteCold))
 	c.giveUp(rec.Shard, &p.data)
-}
-
-// shardEra names the records of a shard that the voters of one era decided.
-type shardEra struct {
-	shard bus.ShardID
-	era   uint64
-}
-
-func (c *checker) noteLastOfEra(r *bus.Rec) {
-	key := shardEra{r.Shard, core.Era(r.VoterVer)}
-	if last := c.lastOfEra[key]; last.IsZero() || r.Newer(&last) {
-		c.lastOfEra[key] = *r
-	}
-}
-
-// removalDiscarded reports whether the voters of an earlier era left p outside the in-sync set that committed x, and the present era
-// began from an older record that has p in the set. An operator who replaces the voters without a quorum gives up their latest decisions.
-func (c *checker) removalDiscarded(p *proc, shard bus.ShardID, x *write) bool {
-	last := c.lastOfEra[shardEra{shard, core.Era(x.voters)}]
-	if _, member := last.HasID(p.id); member || !c.void(x.voters) {
-		return false
-	}
-	for _, r := range c.decided {
-		if _, member := r.HasID(p.id); member && r.Shard == shard && last.Newer(&r) {
-			return true
-		}
-	}
-	return false
 }
 
 // takeoverProposed reports whether a node without a value has proposed to replace p by TAKEOVER. Until that is decided, p can still

@@ -23,8 +23,7 @@ type write struct {
 	count  int // of writes up to this one
 	op     op
 	at     core.Mono
-	offset int64  // in its primary's journal
-	voters uint64 // the version of the voter set that its primary knew
+	offset int64 // in its primary's journal
 
 	fewerCopies  bool // a required replica did not count as a copy when it was executed
 	acknowledged bool // to a client

@@ -220,9 +220,6 @@ func (d *dataset) append(o op) {
 		o.write = &write{prev: d.last, count: d.last.length() + 1, op: o, at: d.p.w.now, offset: d.offset + 1}
 		set := d.p.srv.audit.set
 		o.write.fewerCopies = set.Sure < len(set.Members)
-		if v := d.p.view; v != nil {
-			o.write.voters = v.VoterVer
-		}
 	}
 	if d.ownMarker = d.ownMarker || o.marker != nil; !d.ownMarker && !d.marker.Marker.IsZero() {
 		d.unmarked++

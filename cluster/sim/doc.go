@@ -50,8 +50,7 @@
 //	1      An epoch of a shard has one primary. No record, voter set or slot map version is decided twice.
 //	2      A shard has at most one leased primary at a time. Commands execute in epoch order.
 //	4, 10  In strict mode, a value that was acknowledged or read is never rolled back.
-//	6      A voter never regresses, except that a rebuild of its state drops the promises of earlier
-//	       versions. It never accepts below a promise or answers while frozen. Every quorum
+//	6      A voter never regresses, accepts below a promise or answers while frozen. Every quorum
 //	       holds each decided record.
 //	7      An in-sync set contains its primary. An ordinary winner was in the previous set.
 //	11     One shard serves a slot in each version of the map.

@@ -90,7 +90,6 @@ type proc struct {
 	dataLife        int       // lives of the data set
 	kept            keepData  // at the last death
 	fedAt, servedAt core.Mono // last time its primary's stream came, and that it executed a command
-	rebuiltIn       uint64    // the version in which this life rebuilt its voter state, until that is saved
 	grew            core.Mono // last time its data grew by replication
 	round           candidacy
 	heard           map[bus.NodeID]core.Mono // the last ping from each node of its shard
@@ -187,7 +186,7 @@ func (p *proc) start(complete bool) {
 	m, eff := core.New(p.cfg, boot, p.local())
 	p.m = m
 	p.insp, p.looked, p.missed = m.Inspect(), true, nil
-	p.lease, p.view, p.rebuiltIn = 0, nil, 0
+	p.lease, p.view = 0, nil
 	p.sample = p.local()
 	w.log("%s starts, complete %v, marker %v, offset %d of history %x", p, complete, p.data.marker.Marker, p.data.offset, p.data.replid[:3])
 	w.check.events(p, &eff) // a voter that is alone may win at once
