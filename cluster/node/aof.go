@@ -13,6 +13,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/node/internal/remedy"
 	"github.com/sextantdb/sextant/cluster/shard"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/admin"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/aof"
@@ -98,11 +99,25 @@ func (n *node) loadAOF(ctx context.Context) (persist.AOFLoadResult, error) {
 	v := n.cfg.Now()
 	var libs collector
 	applier := n.disp.NewApplier(session.InReplay)
+	apply := func(argv [][]byte) error {
+		err := applier.Apply(argv)
+		if err != nil && errors.Is(err, command.ErrRuleAcrossSlots) {
+			n.replayedSplitRule.Store(true)
+		}
+		return err
+	}
+	baseLoaded := func() error {
+		if v.ClusterEnabled {
+			count, _, _ := n.store.RulesAcrossSlots(nowMs())
+			n.replayedSplitRule.Store(count > 0)
+		}
+		return n.libraries.replace(libs.code)
+	}
 	got, err := n.aof.Load(ctx, n.loader, persist.AOFLoad{
-		Apply: applier.Apply, Ahead: applier.Ahead, Reset: applier.Reset,
+		Apply: apply, Ahead: applier.Ahead, Reset: applier.Reset,
 		Known:            func(name []byte) bool { cmd, _ := n.table.FindJournaled([][]byte{name}); return cmd != nil },
 		ClusterDatabases: clusterDatabases(v),
-		Loaded:           func() error { return n.libraries.replace(libs.code) },
+		Loaded:           baseLoaded,
 		Base: persist.LoadOptions{
 			SkipChecksum: !v.RDBChecksum || n.noChecksum.Load(), Policy: clockPolicy(v),
 			Pace: n.loadPace(), Library: libs.add, Migration: n.migration.load, Limits: limitsOf(v),

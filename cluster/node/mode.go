@@ -31,6 +31,7 @@ type mode interface {
 	// Lifecycle, in this order.
 	BeforeServing()
 	Start()
+	CheckLoaded(loaded shard.Loaded, replayedSplitRule bool) error
 	Loaded()
 	Tick()
 	Leave(context.Context, admin.ShutdownOptions) error
@@ -79,6 +80,7 @@ func (standalone) Register(*stat.Registry, *stat.Section)             {}
 func (standalone) WatchConfig()                                       {}
 func (standalone) BeforeServing()                                     {}
 func (standalone) Start()                                             {}
+func (standalone) CheckLoaded(shard.Loaded, bool) error               { return nil }
 func (standalone) Loaded()                                            {}
 func (standalone) Tick()                                              {}
 func (standalone) Leave(context.Context, admin.ShutdownOptions) error { return nil }

@@ -110,6 +110,9 @@ type node struct {
 	endLoad      context.CancelCauseFunc
 	background   sync.WaitGroup
 	stopped      sync.Once
+
+	// replayedSplitRule is set if the loaded AOF has had a compaction rule across slots, whose samples a cluster node does not compute.
+	replayedSplitRule atomic.Bool
 }
 
 func randomHex(bytes int) string {
@@ -410,6 +413,9 @@ func (n *node) Start() error {
 	loaded, err := n.loadOrAwaitCopy()
 	if context.Cause(n.loadCtx) != nil {
 		return nil // asked to end meanwhile: Over tells
+	}
+	if err == nil {
+		err = n.mode.CheckLoaded(loaded, n.replayedSplitRule.Load())
 	}
 	n.files.Loaded()
 	n.mode.RestoreLibraries() // the AOF may have replaced them

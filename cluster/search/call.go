@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/endpoint"
@@ -64,8 +63,8 @@ func (s *Service) handler(run func(*call) error, inline inlineAttempt) func(*com
 			if !c.runInline(host, inline, size) {
 				c.start(host, run, size)
 			}
-		case s.cluster != nil && c.replayed: // a standalone server's AOF; a cluster takes its definitions from the shared state
-			s.deps.Skipped(fmt.Errorf("a cluster does not replay %s %.64q", c.cmd.Name, c.argv[1:min(2, len(c.argv))]))
+		case s.cluster != nil && c.replayed:
+			s.skipReplayed(c.cmd.FullName(), c.argv[1:])
 			host.Out.OK()
 		case s.cluster != nil && isSeriesQuery(c.cmd):
 			host.Fail(errNestedSeries)

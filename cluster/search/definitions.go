@@ -27,6 +27,9 @@ func (s *Service) Snapshot() []byte {
 // Apply implements metadata.Section. An unsupported definition does not stop the load of the keys.
 func (s *Service) Apply(value []byte) error {
 	old := s.catalog()
+	if s.cluster != nil {
+		old = *s.loaded.Load()
+	}
 	next, err := old.Replay(value)
 	if err != nil {
 		s.deps.Skipped(err)
@@ -35,16 +38,29 @@ func (s *Service) Apply(value []byte) error {
 		s.indexer.install(next)
 		return nil
 	}
+	s.loaded.Store(&next)
 	for _, x := range next.Indexes() {
-		if old.Find(x.Name) == nil {
+		if old.Find(x.Name) == nil && s.catalog().Find(x.Name) == nil {
 			s.deps.Skipped(fmt.Errorf("the loaded data has the index %.64q, which a cluster takes only from sextant cluster restore", x.Name))
 		}
 	}
 	return nil
 }
 
+// skipReplayed handles a command in the AOF of a standalone Redis server. A cluster takes its definitions from the shared state.
+func (s *Service) skipReplayed(name string, args [][]byte) {
+	s.deps.Skipped(fmt.Errorf("a cluster does not replay %s %.64q", name, args[:min(1, len(args))]))
+	if next, err := s.loaded.Load().Apply(name, args); err == nil {
+		s.loaded.Store(&next)
+	}
+}
+
+// LoadedIndexes counts the indexes in the data that a cluster node has loaded.
+func (s *Service) LoadedIndexes() int { return s.loaded.Load().Len() }
+
 // Clear implements metadata.Section. It also follows a flush of this node's database 0.
 func (s *Service) Clear() {
+	s.loaded.Store(new(catalog.Catalog))
 	if s.cluster == nil {
 		s.indexer.install(catalog.Catalog{})
 	}

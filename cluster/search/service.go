@@ -82,6 +82,9 @@ type Service struct {
 	queries, subqueries priority
 	seriesRounds        chan struct{} // see maxRounds
 
+	// loaded has the definitions in a cluster node's data files, which do not take effect. The goroutine that loads data writes it.
+	loaded atomic.Pointer[catalog.Catalog]
+
 	cursors  cursors
 	claims   claims
 	coverage atomic.Pointer[coverage] // of the last view that a query has used
@@ -93,6 +96,7 @@ type Service struct {
 // New returns a Service without indexes.
 func New(d Deps) *Service {
 	s := &Service{deps: d, turns: newTurns(), queries: make(priority, 1), subqueries: make(priority, 1)}
+	s.loaded.Store(new(catalog.Catalog))
 	s.seriesRounds = make(chan struct{}, maxRounds)
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.runners = &runners{spawn: d.Spawn, done: s.ctx.Done(), jobs: make(chan func())}

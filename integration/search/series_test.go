@@ -200,7 +200,9 @@ func TestLoadedRulesAcrossSlotsAreReported(t *testing.T) {
 	standalone.Must("TS.ALTER", "{tagged}0:sums", "LABELS", "kind", "other")
 	standalone.Shutdown("SAVE")
 
-	n := proc.NewNode(t, "--save", "", "--cluster-enabled", "yes")
+	n := proc.NewNode(t, "--save", "", "--appendonly", "no", "--cluster-enabled", "yes").Start()
+	n.Must("CLUSTER", "ADDSLOTS", 0) // a new node would refuse the file
+	n.Shutdown("NOSAVE")
 	n.WriteFile("dump.rdb", standalone.ReadFile("dump.rdb"))
 	n.Start()
 	n.AwaitOutput("The loaded data has 2, such as the one from g:")

@@ -151,6 +151,7 @@ type aofFile struct {
 	last   bool // it may be cut
 	got    *AOFLoadResult
 	reader *aof.Reader
+	db     int   // of the last SELECT, if ClusterDatabases is set
 	multi  int64 // where an open transaction begins; -1: there is none
 }
 
@@ -280,9 +281,10 @@ func (l *aofFile) command(ctx context.Context, argv [][]byte, at int64) error {
 		}
 		l.known = append(l.known[:0], argv[0]...)
 	}
-	switch db := namedDatabase(argv); {
-	case l.o.ClusterDatabases > 0 && db >= l.o.ClusterDatabases:
-		return fmt.Errorf("the append only file %s uses database %d (at offset %d), but cluster-databases is %d", l.f.Name, db, at, l.o.ClusterDatabases)
+	if skip, err := l.checkDatabase(argv, at); skip || err != nil {
+		return err
+	}
+	switch {
 	case value.EqualFold(argv[0], "multi"):
 		l.multi = at
 	case value.EqualFold(argv[0], "exec"):

@@ -96,6 +96,7 @@ type Mode struct {
 	groups     *registry.Service
 	feed       *feedserver.Service
 	standby    *applier.Service
+	startedNew bool // see isNew
 
 	requestPath // immutable after Attach
 
@@ -146,6 +147,7 @@ func New(d Deps) (*Mode, error) {
 	if a.Agent, err = agent.Open(c.agentOptions()); err != nil { // last, because it passes the first view to the components
 		return nil, err
 	}
+	c.startedNew = isNew(a.View())
 	c.joinSearch()
 	gather.Register(c.endpoint, a.View, c.Search.DropAll, c.groups.Commits)
 	c.shared.handle(c.endpoint)
