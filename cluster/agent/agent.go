@@ -94,6 +94,8 @@ type Options struct {
 	Tombstones func(*store.Txn, slot.Slot) [][]byte
 	// Conflict, if not nil, returns why clients may not reassign or open these slots now, or "". Command handlers call it.
 	Conflict func(*slot.Set) resp.Error
+	// Owners, if not nil, is asked before a client's command takes a slot from another primary. It is not called on the loop.
+	Owners Owners
 	// RefuseOpen, if not nil, returns why clients may not begin a key-by-key migration, or "". Command handlers call it.
 	RefuseOpen func() resp.Error
 	// Info, if not nil, returns further fields for CLUSTER INFO. Command handlers call it.

@@ -173,11 +173,16 @@ func (a *Agent) askWithin(c *command.Ctx, cmd core.Admin, timeoutMs int64) {
 	if needsEmptyNode(cmd.Kind) && a.expectsKeys(c) {
 		cmd.Keys++
 	}
+	if a.opt.Owners != nil {
+		cmd.Consent = core.ConsentNeeded
+	}
 	if c.Nested > 0 || c.Conn == nil {
+		deadline := time.Now().Add(a.nestedWait())
 		r, ok := a.DoWait(cmd, a.nestedWait())
 		if !ok {
 			r = core.AdminReply{Err: string(errUndecided)}
 		}
+		r = a.obtainConsent(cmd, r, deadline)
 		if r.Err != "" {
 			c.Fail(resp.Error(r.Err))
 			return
@@ -192,7 +197,18 @@ func (a *Agent) askWithin(c *command.Ctx, cmd core.Admin, timeoutMs int64) {
 		TimedOut:  func(w *resp.Writer) { w.Error(errUndecided) },
 		Gone:      func() { forget() }, // runs on this goroutine, later
 	})
-	answer := func(r core.AdminReply) { ticket.Finish(func(w *resp.Writer) { writeReply(w, &r) }) }
+	finish := func(r core.AdminReply) { ticket.Finish(func(w *resp.Writer) { writeReply(w, &r) }) }
+	answer := func(r core.AdminReply) {
+		if r.Owners == nil {
+			finish(r)
+			return
+		}
+		wait := maxConsentWait
+		if timeoutMs > 0 && timeoutMs < wait.Milliseconds() {
+			wait = time.Duration(timeoutMs) * time.Millisecond
+		}
+		go func() { finish(a.obtainConsent(cmd, r, time.Now().Add(wait))) }()
+	}
 	if f, ok := a.Do(cmd, answer); ok {
 		forget = f
 	} else {
@@ -459,6 +475,11 @@ func clusterSetSlot(a *Agent, c *command.Ctx) {
 		cmd.Node = string(c.Argv[4])
 	}
 	cmd.SlotKeys = a.totalKeys(c.Txn, s)
+	if cmd.Kind == core.AdminSetSlotMigrating && a.mayStrandKeys(c.Txn, &cmd) {
+		c.Fail(resp.Errorf("ERR Slot %d has keys in another database than 0, which a target with release 0.11.0 may leave behind. "+
+			"Upgrade the target, or move the slot with sextant cluster reshard", s))
+		return
+	}
 	a.askWithin(c, cmd, timeoutMs)
 }
 
@@ -574,8 +595,8 @@ KEYSLOT <key>
 LINKS
     List the connections to other nodes, one map each:
     direction, node, create-time, events, send-buffer-allocated, send-buffer-used
-LOCALSTATE (SLOTS|PATTERNS)
-    Internal: report this node's part of a reply that an endpoint merges.
+LOCALSTATE (SLOTS|PATTERNS|HISTORY|MOVING|RECEIPTS)
+    Internal: report a part of this node's state to an endpoint or a tool.
 MEET <ip> <port> [<bus-port>]
     Join the node at that address into one cluster with this node.
 MIGRATESLOTS SLOTSRANGE <start slot> <end slot> [...] NODE <node-id> [RATE <bytes per second>] [NOEVICT] [SLOTSRANGE ...]

@@ -344,6 +344,9 @@ func (m *Machine) setSlotNode(a *Admin, p, owner *peer) {
 		return
 	}
 	one := setOfSlots([]slot.Slot{a.Slot})
+	if changesOwner := m.formed() || p == m.me; changesOwner && m.needsConsent(a, &one, p.row.Shard) {
+		return
+	}
 	if m.formed() {
 		if owner == p {
 			if p == m.me && a.SlotKeys == 0 {
@@ -361,7 +364,7 @@ func (m *Machine) setSlotNode(a *Admin, p, owner *peer) {
 			}
 			op.counted, op.giver = one, m.me.row.Shard
 		}
-		if p == m.me {
+		if p == m.me && a.Consent != ConsentGiven {
 			m.prop.wantSlots(op)
 		} else {
 			m.prop.expectSlots(op)
@@ -415,6 +418,8 @@ func (m *Machine) moveSlots(a *Admin) {
 		err = "ERR Target node is not a master"
 	case !m.formed():
 		err = formingErr
+	case a.Consent == ConsentNeeded && m.owners.losers(&op.set, m.self, p.row.Shard) != nil:
+		err = "ERR Please send MOVESLOTSRANGE to the owner of the slots."
 	case !op.counted.Empty() && a.SlotKeys > 0:
 		err = "ERR Can't assign hashslots to a different node while I still hold keys for them."
 	case !op.counted.Empty():

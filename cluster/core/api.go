@@ -401,6 +401,8 @@ type Admin struct {
 	Replaced bool
 	// Grouped: it came in a transaction or a script, and more may follow at once.
 	Grouped bool
+	// Consent applies to AdminSetSlotNode, AdminAddSlots and AdminMoveSlots.
+	Consent Consent
 	// What the data side holds at the moment of the command.
 	Keys     int64 // keys in all databases
 	SlotKeys int   // keys in Slot, or in all of Slots
@@ -413,6 +415,8 @@ type AdminReply struct {
 	Err  string
 	Text string
 	Int  int64
+	// Owners, if not nil, says that the command has not run, because it needs the consent of these primaries.
+	Owners []bus.NodeID
 }
 
 // EventKind names what happened.

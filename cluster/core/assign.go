@@ -70,6 +70,10 @@ func (m *Machine) adminSlots(a *Admin) {
 	if !ok {
 		return
 	}
+	if !del && m.needsConsent(a, &owned, m.me.row.Shard) {
+		m.assigner.putAside(&owned) // for the second attempt
+		return
+	}
 	switch {
 	case !m.formed():
 		m.claimSlots(a, del, &set, !owned.Empty())

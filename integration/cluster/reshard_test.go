@@ -280,7 +280,9 @@ func TestFixHalfMovedSlot(t *testing.T) {
 	require.Equal(t, "OK", a.Do("CLUSTER", "SETSLOT", slot, "IMPORTING", b.ID))
 	require.Equal(t, "OK", b.Do("CLUSTER", "SETSLOT", slot, "MIGRATING", a.ID))
 	require.Equal(t, "OK", b.Do("MIGRATE", "127.0.0.1", a.Port, "", 0, 5000, "KEYS", "{06S}0", "{06S}1"))
-	require.Equal(t, "OK", a.Do("CLUSTER", "SETSLOT", slot, "NODE", a.ID))
+	require.Contains(t, a.Do("CLUSTER", "SETSLOT", slot, "NODE", a.ID), "still holds keys")
+	a.Must("CLUSTER", "DELSLOTS", slot)
+	a.Must("CLUSTER", "ADDSLOTS", slot)
 	b.Await("says that it has keys of others", func() bool {
 		return strings.Contains(b.Do("CLUSTER", "NODES"), fmt.Sprintf("[%s-<-%s]", slot, a.ID))
 	})

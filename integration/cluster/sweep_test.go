@@ -14,6 +14,16 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
+// takeByForce reassigns a slot whose owner has keys in it. The taker finds the owner unreachable, because its client port is full.
+func takeByForce(owner, taker *proc.Node, s int) {
+	held := dial(owner) // the pool reuses one connection
+	defer func() { _ = held.Close() }()
+	ctx := owner.T.Context()
+	require.NoError(owner.T, held.ConfigSet(ctx, "maxclients", "1").Err())
+	taker.Must("CLUSTER", "SETSLOT", s, "NODE", taker.ID)
+	require.NoError(owner.T, held.ConfigSet(ctx, "maxclients", "1000").Err())
+}
+
 // TestKeysOfALostSlotGo: when a slot goes to another shard with keys still in it, the old owner
 // and its replica delete them, so that they cannot come back stale with the slot.
 func TestKeysOfALostSlotGo(t *testing.T) {
@@ -31,8 +41,7 @@ func TestKeysOfALostSlotGo(t *testing.T) {
 			other = k
 		}
 	}
-	id := strings.TrimSpace(next.Do("CLUSTER", "MYID"))
-	require.Equal(t, "OK", next.Do("CLUSTER", "SETSLOT", int(slot.OfString(key)), "NODE", id))
+	takeByForce(old, next, int(slot.OfString(key)))
 	for _, n := range []*proc.Node{old, g.ReplicaOf(old)} {
 		n.Await("only the key of the slot that stayed", func() bool { return n.Do("DBSIZE") == "1" && n.Info("db1")+n.Info("db2") == "" })
 	}
@@ -50,7 +59,7 @@ func TestLostSlotIsSweptAfterAWritePause(t *testing.T) {
 	require.NoError(t, err)
 
 	m.source.Must("CLIENT", "PAUSE", 1500, "WRITE")
-	m.target.Must("CLUSTER", "SETSLOT", 0, "NODE", m.target.ID)
+	takeByForce(m.source, m.target, 0)
 	m.source.Await("has deleted the keys", func() bool { return m.source.Do("DBSIZE") == "0" })
 	var deleted []string
 	for range 3 {

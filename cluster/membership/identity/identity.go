@@ -186,6 +186,12 @@ func (t *Tickets) accountLocked(id bus.NodeID) *acl.Account {
 	return t.accounts[id]
 }
 
+// Grant returns a ticket with which a member can log in to this node, for a connection that this node asks it to open.
+func (t *Tickets) Grant(member bus.NodeID) (password string, ok bool) {
+	password = rand.Text()
+	return password, t.host.TrustsBus() && t.accept(member, &bus.Ticket{Hash: []byte(hashOf([]byte(password)))})
+}
+
 // Redeem uses up a ticket, and returns the account of its member.
 func (t *Tickets) Redeem(password []byte) (*acl.Account, bool) {
 	hash := hashOf(password)

@@ -53,6 +53,15 @@ func (m memberDialer) dialMember(ctx context.Context, member *topology.Node) (*r
 	return to.Dial(ctx, login, peers.DefaultTimeout)
 }
 
+// inbound returns the address and the credentials with which a member can connect to this node.
+func (m memberDialer) inbound(self *topology.Node, member bus.NodeID) (addr string, _ peers.Credentials, _ error) {
+	to, login, err := m.memberEndpoint(self)
+	if password, ok := m.tickets.Grant(member); ok {
+		login = peers.Credentials{User: identity.User, Password: password}
+	}
+	return to.Addr, login, err
+}
+
 // memberEndpoint returns how this node reaches a member, and the credentials to use without a ticket.
 func (m memberDialer) memberEndpoint(member *topology.Node) (peers.Endpoint, peers.Credentials, error) {
 	v := m.cfg.Now()

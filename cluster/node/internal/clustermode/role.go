@@ -33,7 +33,7 @@ func (c *Mode) agentOptions() agent.Options {
 		Leads: c.Commits.Leads, ReplicaReads: func() bool { return allowsReplicaReads(c.Config.Now()) },
 		Pulse: c.Pulse.Hear(), Rerouted: c.reroute, ChannelsDown: func() bool { return c.Config.Now().ClusterAllowPubsubshardWhenDown },
 		Publishing: c.takeView, Rerouting: c.transfers.SetView, Tombstones: c.ledger.Tombstones, Conflict: c.slotConflict,
-		Local: c.localReport, Events: c.clusterEvents, Removed: c.formation.removed,
+		Local: c.localReport, Events: c.clusterEvents, Removed: c.formation.removed, Owners: c.transfers,
 		RefuseOpen: func() resp.Error { return cmp.Or(c.feed.RefuseOpen(), c.standby.RefuseOpen()) },
 		Info:       func() []topology.Field { return append(c.formation.fields(), c.shape.Fields()...) },
 		InUse:      func(s slot.Slot) bool { return c.disp.HasHold(s) },

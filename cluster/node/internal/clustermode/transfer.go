@@ -22,7 +22,7 @@ func (c *Mode) newTransfers(dialer memberDialer) *transfer.Engine {
 		Libraries:  func() [][]byte { return c.Scripts.Libraries().Codes() },
 		HasLibrary: func(code []byte) bool { return c.Scripts.Libraries().HasNameOf(code) },
 		Shard:      &transferShard{agent: c.agent, shard: c.Shard, repl: c.Repl, commits: c.Commits},
-		Files:      c.Files, Dial: dialer.dialMember, Memory: c.memoryForImport, IndexBytes: c.Search.DocumentBytes,
+		Files:      c.Files, Dial: dialer.dialMember, Inbound: dialer.inbound, Memory: c.memoryForImport, IndexBytes: c.Search.DocumentBytes,
 		Units: c.crossShard, Groups: c.groups, Archive: c.feed, Standby: c.standby,
 		Froze: func(slots slot.Set) {
 			c.feed.Freeze(slots)

@@ -20,8 +20,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/membership/capacity"
+	"github.com/sextantdb/sextant/cluster/membership/peers"
 	"github.com/sextantdb/sextant/cluster/migrate"
 	"github.com/sextantdb/sextant/cluster/shard/keygroup"
 	"github.com/sextantdb/sextant/cluster/shard/slots"
@@ -146,6 +148,8 @@ type Deps struct {
 	SoleDatabase func() bool
 	// Dial opens an authenticated client connection to another node.
 	Dial func(context.Context, *topology.Node) (*client.Client, error)
+	// Inbound returns the address and the credentials for one connection of a member to this node.
+	Inbound func(self *topology.Node, member bus.NodeID) (addr string, _ peers.Credentials, _ error)
 	// Libraries returns the code of the function libraries.
 	Libraries func() [][]byte
 	// HasLibrary reports whether the node has a library with the name that code declares.
@@ -169,6 +173,7 @@ type Engine struct {
 	wake     chan struct{}        // capacity 1; the cleaner may have work
 	feed     atomic.Pointer[feed] // of the running export
 	log      exportLog
+	idle     idleConn
 	serving  atomic.Int32 // requests of the primary to this replica, and of a target for keys
 	ticker   ticker
 
