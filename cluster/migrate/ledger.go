@@ -13,8 +13,8 @@ import (
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// Ledger is the migration state that a shard replicates and persists with its data: the slot marks, the unconfirmed keys and
-// the slots in atomic migration.
+// Ledger is the migration state that a shard replicates and persists with its data: the slot marks, the unconfirmed keys,
+// the slots in atomic migration and the receipts.
 //
 // A key is unconfirmed from just before MIGRATE sends it until the source deletes it in favour of the target's copy. If the
 // transfer is interrupted the key stays unconfirmed, because the target may hold a copy that goes stale. The source then remains
@@ -23,9 +23,10 @@ import (
 //
 // Any goroutine may call any method.
 type Ledger struct {
-	self    func() string
-	journal func(*journal.Effects)
-	transit atomic.Pointer[topology.Transit] // nil: empty
+	self     func() string
+	journal  func(*journal.Effects)
+	transit  atomic.Pointer[topology.Transit]  // nil: empty
+	receipts atomic.Pointer[topology.Receipts] // nil: empty
 
 	mu     sync.Mutex // taken after stripes and before the stream's lock
 	writer string     // the primary that last changed keys
@@ -88,6 +89,13 @@ func (l *Ledger) Apply(encoded []byte) (*topology.Marks, error) {
 			return nil, err
 		}
 		l.transit.Store(t)
+	}
+	if r.Receipts != nil {
+		receipts, err := r.Receipts.decode()
+		if err != nil {
+			return nil, err
+		}
+		l.receipts.Store(receipts)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -157,9 +165,12 @@ func (l *Ledger) Snapshot() []byte {
 	if t := l.Transit(); !t.Incoming.Empty() || !t.Outgoing.Empty() {
 		r.Transit = encodeTransit(t)
 	}
+	if receipts := l.Receipts(); len(receipts.From) > 0 {
+		r.Receipts = encodeReceipts(receipts)
+	}
 	if len(l.marks.Open) > 0 {
 		r.Writer, r.Marks = l.marks.Primary.String(), encodeMarks(&l.marks)
-	} else if len(l.keys) == 0 && r.Transit == nil {
+	} else if len(l.keys) == 0 && r.Transit == nil && r.Receipts == nil {
 		return nil
 	}
 	return r.encode()

@@ -12,9 +12,10 @@ import (
 // record is one change to a shard's migration state, as stored in the replication stream, the append-only file and RDB files.
 // docs/internals/formats.md specifies the format. Readers ignore fields they do not know.
 type record struct {
-	Writer  string         `json:"writer"`
-	Marks   *marksRecord   `json:"marks,omitempty"`
-	Transit *transitRecord `json:"transit,omitempty"`
+	Writer   string          `json:"writer"`
+	Marks    *marksRecord    `json:"marks,omitempty"`
+	Transit  *transitRecord  `json:"transit,omitempty"`
+	Receipts *receiptsRecord `json:"receipts,omitempty"`
 	// Changes to the set of unconfirmed keys, applied in this order.
 	Reset  bool     `json:"reset,omitempty"`
 	Add    [][]byte `json:"add,omitempty"`

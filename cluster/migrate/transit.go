@@ -17,26 +17,35 @@ type transitRecord struct {
 	MapVersion uint64 `json:"map_version,omitempty"`
 }
 
-func encodeTransit(t *topology.Transit) *transitRecord {
-	encode := func(s *slot.Set) (ranges []string) {
-		for _, r := range s.Ranges() {
-			ranges = append(ranges, r.String())
-		}
-		return ranges
+func encodeRanges(s *slot.Set) (ranges []string) {
+	for _, r := range s.Ranges() {
+		ranges = append(ranges, r.String())
 	}
-	return &transitRecord{Incoming: encode(&t.Incoming), Outgoing: encode(&t.Outgoing), MapVersion: t.MapVersion}
+	return ranges
 }
 
-func (r *transitRecord) decode() (*topology.Transit, error) {
-	t := &topology.Transit{MapVersion: r.MapVersion}
-	for set, ranges := range map[*slot.Set][]string{&t.Incoming: r.Incoming, &t.Outgoing: r.Outgoing} {
-		for _, text := range ranges {
-			span, ok := slot.ParseRange(text)
-			if !ok {
-				return nil, fmt.Errorf("invalid migration record: slots %.50q", text)
-			}
-			set.AddRange(span)
+func decodeRanges(ranges []string) (set slot.Set, _ error) {
+	for _, text := range ranges {
+		span, ok := slot.ParseRange(text)
+		if !ok {
+			return set, fmt.Errorf("invalid migration record: slots %.50q", text)
 		}
+		set.AddRange(span)
+	}
+	return set, nil
+}
+
+func encodeTransit(t *topology.Transit) *transitRecord {
+	return &transitRecord{Incoming: encodeRanges(&t.Incoming), Outgoing: encodeRanges(&t.Outgoing), MapVersion: t.MapVersion}
+}
+
+func (r *transitRecord) decode() (t *topology.Transit, err error) {
+	t = &topology.Transit{MapVersion: r.MapVersion}
+	if t.Incoming, err = decodeRanges(r.Incoming); err != nil {
+		return nil, err
+	}
+	if t.Outgoing, err = decodeRanges(r.Outgoing); err != nil {
+		return nil, err
 	}
 	return t, nil
 }
@@ -58,5 +67,8 @@ func (l *Ledger) WriteTransit(e *journal.Effects, t *topology.Transit) {
 	e.Append(0, rdb.MigrationCommand(r.encode())...)
 }
 
-// ClearTransit forgets the slots in atomic migration on this node only, because its data is being replaced.
-func (l *Ledger) ClearTransit() { l.transit.Store(nil) }
+// ClearSlots forgets the slots in atomic migration and the receipts on this node only, because its data is being replaced.
+func (l *Ledger) ClearSlots() {
+	l.transit.Store(nil)
+	l.receipts.Store(nil)
+}

@@ -16,8 +16,9 @@ func fixCommand(t *terminal) *cobra.Command {
 		Use:   "fix ENTRY",
 		Short: "Finish interrupted slot migrations, assign uncovered slots, recover a lost quorum",
 		Long: "Repair a cluster. The plan and its risks are shown first.\n\n" +
-			"A migration that is open on both nodes is finished, stray keys return to the owner of their slot, and\n" +
-			"other open slots are closed. An uncovered slot goes to the primary that has keys in it, or else to\n" +
+			"A migration that is open on both nodes is finished. Stray keys return to the owner of their slot, or\n" +
+			"are deleted if the owner has already received them in a finished move.\n" +
+			"Other open slots are closed. An uncovered slot goes to the primary that has keys in it, or else to\n" +
 			"the primaries with the fewest slots. While there is a quorum, a failed primary keeps its slots.\n\n" +
 			"If the quorum is lost, the reachable nodes form a new one and the others are removed. Slots without\n" +
 			"a surviving copy come back empty. Accept this only if the missing nodes are gone for good.",

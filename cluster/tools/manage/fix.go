@@ -22,12 +22,14 @@ const (
 	Finish
 	// Return: the keys that Peer has of slots of Node go there.
 	Return
+	// Drop: Peer deletes its keys of slots of Node, which are older than a finished move to Node.
+	Drop
 	// Close: Node's marks of a move that is none are removed.
 	Close
 )
 
 func (k RepairKind) String() string {
-	return [...]string{"hold", "take", "finish", "return", "close"}[k]
+	return [...]string{"hold", "take", "finish", "return", "drop", "close"}[k]
 }
 
 // Repair is one step; ids.

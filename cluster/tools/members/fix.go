@@ -54,6 +54,9 @@ func planRepairs(ctx context.Context, s *session.Session, c *session.Cluster, o 
 		return nil, session.Errorf("Try again when all primaries answer.", "counting keys: %s", session.Explain(err))
 	}
 	repairs, stuck := manage.Fix(c.Seen, counts)
+	if repairs, err = m.dropStaleKeys(ctx, repairs); err != nil {
+		return nil, session.Errorf("Try again when all primaries answer.", "looking for finished moves: %s", session.Explain(err))
+	}
 	plan := &session.Plan[Fixed]{Session: s, Steps: []string{}}
 	var batches []manage.Transfers
 	for i := range repairs {
@@ -72,7 +75,7 @@ func planRepairs(ctx context.Context, s *session.Session, c *session.Cluster, o 
 	}
 	plan.Warnings = check.warnings
 	if slices.ContainsFunc(repairs, func(r manage.Repair) bool { return r.Do == manage.Return }) {
-		plan.Warnf("if a node restarted from data older than a finished move of these slots, the keys that it returns are stale: " +
+		plan.Warnf("the keys to return may be the only copies, because the owner has no record of receiving them. If it did receive them, " +
 			"deleted keys reappear, and --replace overwrites newer values")
 	}
 	for _, problem := range stuck {
@@ -137,6 +140,8 @@ func describeRepair(nodes []nodelist.Node, r *manage.Repair) string {
 		return fmt.Sprintf("%s -> %s: finish migrating %s", addr(r.Peer), addr(r.Node), slots)
 	case manage.Return:
 		return fmt.Sprintf("%s -> %s: return the keys of %s to their owner", addr(r.Peer), addr(r.Node), slots)
+	case manage.Drop:
+		return fmt.Sprintf("%s: delete the stale keys of %s, which have already moved to %s", addr(r.Peer), slots, addr(r.Node))
 	}
 	return fmt.Sprintf("%s: close %s", addr(r.Node), slots)
 }
@@ -170,6 +175,8 @@ func (m *mover) tryRepair(ctx context.Context, r *manage.Repair) (err error) {
 			return err
 		}
 		_, err = peer.Pipeline(ctx, session.PerSlot(&r.Slots, "SETSLOT", "STABLE"))
+	case manage.Drop:
+		err = m.drop(ctx, r)
 	case manage.Close:
 		_, err = node.Pipeline(ctx, session.PerSlot(&r.Slots, "SETSLOT", "STABLE"))
 	}

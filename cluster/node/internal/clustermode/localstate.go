@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/sextantdb/sextant/cluster/endpoint/gather"
+	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/channel"
 	"github.com/sextantdb/sextant/resp/command"
@@ -19,6 +20,7 @@ type localState struct {
 	store    *store.Store
 	stream   *journal.Stream
 	channels *channel.Registry
+	receipts func() topology.Receipts
 	groups   func() (digest uint64, ok bool)
 }
 
@@ -28,14 +30,14 @@ func localStateCommand(l *localState) command.Command {
 	return command.Command{
 		Container: "CLUSTER", Name: "LOCALSTATE", Since: "7.2.0", Group: command.Cluster, Arity: 3, Flags: command.Admin | command.Loading | command.Stale,
 		Dist: dist.Spec{Traits: dist.Reports},
-		Args: "(part=SLOTS|PATTERNS|HISTORY|MOVING)", Reply: "[int...] | [bulk...]", Run: l.run,
+		Args: "(part=SLOTS|PATTERNS|HISTORY|MOVING|RECEIPTS)", Reply: "[int...] | [bulk...]", Run: l.run,
 		Refine: func(argv [][]byte, flags command.Flags) command.Flags {
 			if len(argv) == 3 && command.Is(argv[2], "MOVING") {
 				flags |= command.WholeDB
 			}
 			return flags
 		},
-		Doc: command.Doc{Summary: "Returns this node's visible slots, moving keys, subscribed patterns or replication history to the cluster endpoint. Only in Sextant.", Complexity: "O(N), N slots, keys or patterns"},
+		Doc: command.Doc{Summary: "Returns this node's visible slots, moving keys, received slots, subscribed patterns or replication history to other nodes and tools. Only in Sextant.", Complexity: "O(N), N slots, keys or patterns"},
 	}
 }
 
@@ -55,6 +57,12 @@ func (l *localState) run(c *command.Ctx) {
 		l.writeHistory(c.Out)
 	case command.Is(c.Argv[2], "MOVING"):
 		l.writeMoving(c)
+	case command.Is(c.Argv[2], "RECEIPTS"):
+		words := l.receipts().Words()
+		c.Out.Array(len(words))
+		for _, word := range words {
+			c.Out.BulkString(word)
+		}
 	default:
 		c.Fail(resp.ErrSyntax)
 	}

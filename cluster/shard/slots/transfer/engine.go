@@ -166,16 +166,17 @@ type Engine struct {
 	cluster Cluster
 	disp    *dispatch.Dispatcher
 
-	lifetime context.Context
-	stop     context.CancelCauseFunc
-	workers  sync.WaitGroup
-	turn     chan struct{}        // capacity 1; held by the running export
-	wake     chan struct{}        // capacity 1; the cleaner may have work
-	feed     atomic.Pointer[feed] // of the running export
-	log      exportLog
-	idle     idleConn
-	serving  atomic.Int32 // requests of the primary to this replica, and of a target for keys
-	ticker   ticker
+	lifetime    context.Context
+	stop        context.CancelCauseFunc
+	workers     sync.WaitGroup
+	turn        chan struct{}        // capacity 1; held by the running export
+	wake        chan struct{}        // capacity 1; the cleaner may have work
+	receiptsDue chan struct{}        // capacity 1
+	feed        atomic.Pointer[feed] // of the running export
+	log         exportLog
+	idle        idleConn
+	serving     atomic.Int32 // requests of the primary to this replica, and of a target for keys
+	ticker      ticker
 
 	loadReported atomic.Bool // ClaimLoaded has returned
 	surveyDue    atomic.Bool
@@ -191,14 +192,15 @@ type Engine struct {
 	endTerm    context.CancelCauseFunc
 	transit    slot.Set // as of the last refresh
 	exports    protocol.Exports
-	jobs       []*job // oldest first
+	arrivals   *slots.Arrivals // of the current term; nil on a replica
+	jobs       []*job          // oldest first
 	// overdrawn is set while the incoming slots may exceed maxmemory; see overdraw.
 	overdrawn bool
 }
 
 // New returns an Engine that can follow views. Attach must precede all other use.
 func New(d Deps) *Engine {
-	e := &Engine{Deps: d, turn: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
+	e := &Engine{Deps: d, turn: make(chan struct{}, 1), wake: make(chan struct{}, 1), receiptsDue: make(chan struct{}, 1)}
 	e.log.wake = make(chan struct{}, 1)
 	e.lifetime, e.stop = context.WithCancelCause(context.Background())
 	e.term, e.endTerm = context.WithCancelCause(e.lifetime)
@@ -212,6 +214,7 @@ func (e *Engine) Attach(c Cluster, d *dispatch.Dispatcher) {
 	e.loadExports()
 	e.workers.Go(e.runCleaner)
 	e.workers.Go(e.runExportLog)
+	e.workers.Go(e.runReceipts)
 }
 
 // Close ends all jobs and waits for them.
@@ -238,8 +241,10 @@ func (e *Engine) changeTerm(term uint64) (changed bool) {
 		return false
 	}
 	e.endTerm(protocol.ErrDemoted)
-	e.termNumber = term
+	e.termNumber, e.arrivals = term, nil
 	if term != 0 {
+		e.arrivals = slots.NewArrivals(e.table.Newest())
+		wake(e.receiptsDue)
 		e.term, e.endTerm = context.WithCancelCause(e.lifetime)
 	}
 	e.table.Reset()
@@ -254,6 +259,10 @@ func (e *Engine) changeTerm(term uint64) (changed bool) {
 func (e *Engine) SetView(v *topology.View) {
 	e.mu.Lock()
 	e.table.SetView(v)
+	if e.arrivals != nil {
+		e.arrivals.SetView(v)
+		wake(e.receiptsDue)
+	}
 	e.mu.Unlock()
 	e.refresh()
 	e.WriteMarks()

@@ -81,10 +81,14 @@ func (e *Engine) receive(j *job, l *link) error {
 	defer e.settle(j)
 	defer j.reserved.Store(0)
 	defer j.received.Store(0)
+	completed := e.prepareReceipt(j)
 	machine := protocol.NewTarget(protocol.Job{Slots: &j.slots, Peer: j.peer, Files: e.Files})
 	a := machine.Next(m.input(nil))
 	for a.Op != protocol.Finish {
 		a = machine.Next(m.input(m.perform(a)))
+	}
+	if a.Err == nil {
+		completed()
 	}
 	return a.Err
 }

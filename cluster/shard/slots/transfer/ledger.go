@@ -51,7 +51,7 @@ func (e *Engine) Replace(record []byte) error {
 		e.Clear()
 		return nil
 	}
-	e.Ledger.ClearTransit()
+	e.Ledger.ClearSlots()
 	e.refresh()
 	return e.Apply(record, true)
 }
@@ -62,7 +62,7 @@ func (e *Engine) Snapshot() []byte { return e.Ledger.Snapshot() }
 // Clear empties the ledger on this node only, because its data is being replaced.
 func (e *Engine) Clear() {
 	e.Ledger.Clear()
-	e.Ledger.ClearTransit()
+	e.Ledger.ClearSlots()
 	e.refresh()
 }
 
