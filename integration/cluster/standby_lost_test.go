@@ -38,3 +38,22 @@ func TestStandbyStopsAtALostShardButNotAtADrainedOne(t *testing.T) {
 	a.Nodes = a.Nodes[:1]
 	b.awaitCopy(a)
 }
+
+// The second drain moves slots that came from the first shard.
+func TestStandbyFollowsAcrossAGapWithDrainedShards(t *testing.T) {
+	t.Parallel()
+	a, b := newSites(t, 3)
+	a.writeKeys("key", 100, 1)
+	a.follow()
+	b.startFollower()
+	b.awaitCopy(a)
+
+	a.archiver.Kill()
+	a.Tool("stop-archive", a.entry(), "--yes")
+	for last := 2; last > 0; last-- {
+		a.Tool("del-node", a.entry(), a.Nodes[last].ID, "--drain", "--yes")
+		a.Nodes = a.Nodes[:last]
+	}
+	a.follow()
+	b.awaitCopy(a)
+}

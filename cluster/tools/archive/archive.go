@@ -62,6 +62,8 @@ type Contents struct {
 	Altered AlteredKeys
 	// SlotBytes is the Footprint of the keys to restore that have not expired.
 	SlotBytes [slot.Count]float64
+	// SlotKeys counts the keys of each slot, including those in transit.
+	SlotKeys [slot.Count]int64
 	// SlotSavings is the part of SlotBytes that value-compression would save.
 	SlotSavings [slot.Count]float64
 	// SlotLargest is the stored size of the largest of those keys.
@@ -150,6 +152,7 @@ func (a *Archive) survey(ctx context.Context) (*Contents, error) {
 				c.Altered.add(rec)
 				c.rules.graph.AddRecord(rec)
 				c.occupied.Add(at)
+				c.SlotKeys[at]++
 				c.addSize(at, rec, now)
 				c.Largest = max(c.Largest, rec.Size)
 			case rec.Kind == rdb.KindFunction:
@@ -180,6 +183,18 @@ func (a *Archive) survey(ctx context.Context) (*Contents, error) {
 		c.Keys, c.InTransit, c.shards = c.Keys+found.keys, c.InTransit+found.inTransit, append(c.shards, found)
 	}
 	return c, nil
+}
+
+// ReceivedFrom returns the slots that the backup's shards have received with all the keys of the shard with this id.
+func (c *Contents) ReceivedFrom(id string) (received slot.Set) {
+	for _, s := range c.shards {
+		for shard, slots := range s.ledger.Receipts().From {
+			if shard.String() == id {
+				received.Union(&slots)
+			}
+		}
+	}
+	return received
 }
 
 // CountModules returns a value for rdb.ReaderOptions.SkippedModule that fills modules like Contents.Modules.

@@ -43,7 +43,8 @@ func (f *standbyFollower) checkGap(ctx context.Context, c *session.Cluster, gap 
 	if err != nil {
 		return err
 	}
-	loss, err := findLostShard(ctx, f.log.Header, applied, gap, keys)
+	base := f.base.contents
+	loss, err := findLostShard(ctx, f.log.Header, applied, gap, gapEvidence{keys, &base.SlotKeys, base.ReceivedFrom})
 	if loss == "" && err == nil {
 		loss, err = findEmptiedShard(ctx, f.log.Log, applied, keys)
 	}
@@ -55,10 +56,24 @@ func (f *standbyFollower) checkGap(ctx context.Context, c *session.Cluster, gap 
 	return f.refused.err
 }
 
-// findLostShard describes a shard that has left the source in a gap after the object applied, or returns "". gap is the last Start.
-// A drained shard does not count, because it waits until the log has its handoffs. Key counts cannot show a lost one: its slots are
-// spread over the other shards, and clients refill them.
-func findLostShard(ctx context.Context, header func(context.Context, int64) (archive.Header, error), applied, gap int64, keys *[slot.Count]int64) (loss string, _ error) {
+// gapEvidence compares the standby with the base that would replace its data.
+type gapEvidence struct {
+	standbyKeys, baseKeys *[slot.Count]int64
+	receivedFrom          func(shardID string) slot.Set // see archive.Contents.ReceivedFrom
+}
+
+// isLost reports whether a shard that has left the source had keys that it did not hand over. Key counts alone cannot show that,
+// because clients refill the slots. They do show a shard that was drained after an empty restart.
+func (e gapEvidence) isLost(shard *cut.Shard) bool {
+	owned := shard.Layout.Owned.Set
+	notMoved := owned
+	notMoved.Subtract(new(e.receivedFrom(shard.ID)))
+	all := archive.RangesOf(&owned)
+	return keysIn(archive.RangesOf(&notMoved), e.standbyKeys) > 0 || 2*keysIn(all, e.baseKeys) < keysIn(all, e.standbyKeys)
+}
+
+// findLostShard describes a shard that the source has lost in a gap after the object applied, or returns "". gap is the last Start.
+func findLostShard(ctx context.Context, header func(context.Context, int64) (archive.Header, error), applied, gap int64, evidence gapEvidence) (loss string, _ error) {
 	for gap > applied {
 		after, err := header(ctx, gap)
 		var before archive.Header
@@ -70,7 +85,7 @@ func findLostShard(ctx context.Context, header func(context.Context, int64) (arc
 		} else if err != nil {
 			return "", err
 		}
-		if loss, err := describeDeparture(&before, &after, keys); loss != "" || err != nil {
+		if loss, err := describeDeparture(&before, &after, evidence); loss != "" || err != nil {
 			return loss, err
 		}
 		gap = before.Start
@@ -78,8 +93,8 @@ func findLostShard(ctx context.Context, header func(context.Context, int64) (arc
 	return "", nil
 }
 
-// describeDeparture names a shard that only the object before a gap has, if the standby has keys in its slots.
-func describeDeparture(before, after *archive.Header, keys *[slot.Count]int64) (loss string, _ error) {
+// describeDeparture names a lost shard that only the object before a gap has.
+func describeDeparture(before, after *archive.Header, evidence gapEvidence) (loss string, _ error) {
 	if before.Generation != after.Generation || before.Position == nil { // after a promotion, the shards are another cluster's
 		return "", nil
 	}
@@ -89,8 +104,8 @@ func describeDeparture(before, after *archive.Header, keys *[slot.Count]int64) (
 	}
 	for _, shard := range from.Shards {
 		remains := slices.ContainsFunc(to.Shards, func(s *cut.Shard) bool { return s.ID == shard.ID })
-		if owned := &shard.Layout.Owned.Set; !remains && keysIn(archive.RangesOf(owned), keys) > 0 {
-			return "the active cluster has lost the shard with slots " + owned.Brief(), nil
+		if !remains && evidence.isLost(shard) {
+			return "the active cluster has lost the shard with slots " + shard.Layout.Owned.Brief(), nil
 		}
 	}
 	return "", nil

@@ -47,12 +47,22 @@ func TestOneEmptiedShardCountsAsALoss(t *testing.T) {
 }
 
 func TestAShardThatLeavesInAGapCountsAsALoss(t *testing.T) {
-	keys := &[slot.Count]int64{'a': 1, 'b': 1}
+	keys := &[slot.Count]int64{'a': 1, 'b': 1, 'd': 1, 'e': 1}
+	// Shards d and e were drained, but e had restarted empty. Clients have refilled the slot of b.
+	evidence := gapEvidence{keys, &[slot.Count]int64{'a': 1, 'b': 1, 'd': 1}, func(id string) (received slot.Set) {
+		if id == "d" || id == "e" {
+			received.Add(slot.Slot(id[0]))
+		}
+		return received
+	}}
 	// An object is its shards, each of which owns the slot of its letter. A gap precedes one with "|", and a promotion one with "!".
 	for objects, want := range map[string]string{
 		"ab |ab":       "",
 		"ab a |a":      "",
 		"abc |ab":      "",
+		"ad |a":        "",
+		"ae |a":        "slots 101",
+		"adb |a":       "slots 98",
 		"ab |!xy":      "",
 		"ab |a":        "slots 98",
 		"ab |ac":       "slots 98",
@@ -86,7 +96,7 @@ func TestAShardThatLeavesInAGapCountsAsALoss(t *testing.T) {
 			}
 			return archive.Header{}, &archive.ObjectError{Seq: seq, Defect: archive.Missing}
 		}
-		loss, err := findLostShard(t.Context(), header, 1, h.Start, keys)
+		loss, err := findLostShard(t.Context(), header, 1, h.Start, evidence)
 		require.NoError(t, err)
 		require.Contains(t, loss, want, objects)
 		require.Equal(t, want == "", loss == "", objects)
