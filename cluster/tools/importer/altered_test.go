@@ -33,3 +33,9 @@ func TestAlteredDocumentsOfASnapshotAreNamed(t *testing.T) {
 	f.store(replay.Key{Name: "b"}, nil)
 	require.Empty(t, f.altered)
 }
+
+func TestTheLimitOfAlteredKeysAppliesToEachShard(t *testing.T) {
+	shards := []ShardStatus{{Addr: "a", Altered: 1}, {Addr: "b", Altered: 2}, {Addr: "c"}}
+	require.NoError(t, checkAltered(shards, 2))
+	require.ErrorIs(t, checkAltered(shards, 1), errAltered)
+}
