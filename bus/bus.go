@@ -301,6 +301,8 @@ type Row struct {
 	Unchanged uint64
 	Client    *ClientAddr // nil if nothing is overridden; immutable
 	Exit      *Exit       // nil unless the process has announced its end; immutable
+	// Admission orders the node's last MEET against bans. The member that it met sets it, so it is not part of the row's version.
+	Admission uint64
 }
 
 // ClientAddr overrides the address that a node shows to clients. Zero fields override nothing.
@@ -332,6 +334,8 @@ type Ban struct {
 	_struct bool `codec:",toarray"`
 	ID      NodeID
 	LeftMs  uint32
+	// Admission is the highest Row.Admission that the ban ends. It is 0 from release 0.11.0.
+	Admission uint64
 }
 
 // StatFlags describe a node's data.

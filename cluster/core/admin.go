@@ -158,8 +158,7 @@ func (m *Machine) forget(a *Admin) string {
 	case m.isReplica() && m.myPrimary() == p.row.ID && !a.Replaced:
 		return "ERR Can't forget my master!"
 	}
-	m.remove(p.row.ID, m.banTimeOf(p))
-	m.news.add(news{ban: p.row.ID}, true)
+	m.applyBan(bus.Ban{ID: p.row.ID, LeftMs: uint32(m.cfg.BanTime / Millisecond), Admission: admissionOf(&p.row)}, true)
 	return ""
 }
 
@@ -534,7 +533,7 @@ func (m *Machine) reset(a *Admin) string {
 	}
 	for _, p := range append([]*peer(nil), m.members.nodes...) {
 		if p != m.me {
-			m.remove(p.row.ID, 0)
+			m.remove(p)
 		}
 	}
 	m.voter.resign(max(m.voter.ver, m.voterVer))

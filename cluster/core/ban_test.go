@@ -34,7 +34,7 @@ func TestMemberThatMissedABanLearnsOfItWhileItLasts(t *testing.T) {
 	}
 }
 
-// The member that has added the node again restarts, so it no longer knows that it has lifted the ban.
+// The member that has added the node again restarts before the other members' bans would have ended.
 func TestNodeThatIsAddedAgainOutlastsTheBansOfOtherMembers(t *testing.T) {
 	for _, memberMeets := range []bool{false, true} {
 		n := newNet(t, 6, 2*Second)
@@ -78,5 +78,45 @@ func TestNodeThatIsAddedAgainOutlastsABanThatAFrozenMemberReadsLate(t *testing.T
 	n.run(2 * banTime)
 	for _, x := range n.nodes {
 		require.NotNil(t, x.m.members.find(id), "node %d", x.i)
+	}
+}
+
+func TestOneMeetLiftsTheBanEverywhere(t *testing.T) {
+	n := newNet(t, 6, 2*Second)
+	n.create(3, 1)
+	added, member := n.nodes[3], n.nodes[0]
+	for range 2 {
+		n.run(5 * Second)
+		n.nodes[1].ok(Admin{Kind: AdminForget, Node: added.id.String()})
+		n.run(100 * Millisecond)
+		ban, running := n.nodes[2].m.members.banOf(added.id)
+		require.True(t, running)
+		member.ok(Admin{Kind: AdminMeet, IP: "127.0.0.1", Port: added.cfg.Port, CPort: added.cfg.CPort})
+		n.run(2 * Second)
+		for _, x := range n.nodes {
+			x.m.applyBan(ban, false) // a late notice
+			require.NotNil(t, x.m.members.find(added.id), "node %d", x.i)
+		}
+	}
+}
+
+func TestBanOutlastsARestartOfAllThatHaveIt(t *testing.T) {
+	n := newNet(t, 6, 2*Second)
+	n.create(3, 1)
+	dead, away := n.nodes[3], n.nodes[4]
+	n.run(5 * Second)
+	dead.kill()
+	away.kill()
+	n.forgetEverywhere(dead, dead.id.String())
+	for _, x := range n.nodes {
+		if x.up {
+			x.kill()
+			x.start(true)
+		}
+	}
+	away.start(true)
+	n.run(2 * banTime)
+	for _, x := range n.nodes {
+		require.True(t, x == dead || x.m.members.find(dead.id) == nil, "node %d lists it", x.i)
 	}
 }

@@ -25,7 +25,7 @@ const (
 func (o *slotOwners) losers(slots *slot.Set, self bus.NodeID, to bus.ShardID) (ids []bus.NodeID) {
 	for s := range slots.All {
 		p := o.of(s)
-		if p == nil || p.row.ID == self || p.row.Shard == to || p.failed || p.suspect {
+		if p == nil || p.row.ID == self || p.row.Shard == to || p.marked() {
 			continue
 		}
 		if !slices.Contains(ids, p.row.ID) {

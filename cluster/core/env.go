@@ -15,8 +15,6 @@ type env struct {
 	listeningSince Mono
 	// wokenAt is the last step that followed a pause of T/2, or when T was lowered.
 	wokenAt Mono
-	// pausedFor is the length of that pause while the process catches up, and otherwise 0. A message may have waited as long.
-	pausedFor Mono
 
 	identity
 }

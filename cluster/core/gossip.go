@@ -132,7 +132,7 @@ func (m *Machine) onPing(p *peer, b *bus.Ping) {
 	p.noteStat(b.Stat, m.now)
 	m.youAre(b.YouAre)
 	for i := range b.Bans {
-		m.learnBan(&b.Bans[i])
+		m.applyBan(b.Bans[i], false)
 	}
 	for i := range b.Rows {
 		m.learn(&b.Rows[i], b.Rows[i].ID == p.row.ID)
@@ -154,19 +154,6 @@ func (m *Machine) onPing(p *peer, b *bus.Ping) {
 		m.news.fill(r, newsPerPing)
 		m.send(p.row.ID, r)
 	}
-}
-
-func (m *Machine) learnBan(b *bus.Ban) {
-	if b.ID == m.self || m.members.banned(b.ID) {
-		return
-	}
-	// A ban that ended later than the sender's would look like a new one to a member that has added the node again.
-	left := min(Mono(b.LeftMs)*Millisecond, m.cfg.BanTime) - m.pausedFor
-	if left <= 0 || m.members.readmitted(b.ID, left) {
-		return
-	}
-	m.remove(b.ID, left)
-	m.news.add(news{ban: b.ID}, false)
 }
 
 // ---- table comparison ----

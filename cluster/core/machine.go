@@ -12,7 +12,7 @@
 //
 //	env              env.go         configuration, time and this node's identity
 //	chosenState      chosen.go      the voter configuration, shard records and slot map that the voters have chosen
-//	membership       membership.go  the known nodes and the bans
+//	membership       membership.go  the known nodes, and the bans (ban.go)
 //	slotOwners       owners.go      the node that serves each slot
 //	output           output.go      the messages, saves and events of the current step
 //	newsQueue        news.go        the changes to gossip
@@ -274,9 +274,7 @@ func (m *Machine) announce(p *peer) {
 // makes it panic. Time never runs backwards; an earlier now counts as the last one.
 func (m *Machine) Step(now Mono, in Input) Effects {
 	if now-m.now > m.t()/2 {
-		m.wokenAt, m.pausedFor = now, now-m.now
-	} else if !m.catchingUp() {
-		m.pausedFor = 0
+		m.wokenAt = now
 	}
 	m.now = max(m.now, now)
 	if in.WallMs > 0 {
@@ -412,7 +410,9 @@ func (m *Machine) tick() {
 	m.live.excuseUnleasedPrimary()
 	m.leader.survey.tick()
 	m.tickMeets()
-	m.members.expireBans()
+	if m.members.expireBans() {
+		m.saveSoon("self")
+	}
 	m.tickLinks()
 	m.live.tick(m.voter.startedAt)
 	m.tickClaims()

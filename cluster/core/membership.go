@@ -107,13 +107,6 @@ func (p *peer) noteStat(stat bus.Stat, now Mono) {
 // unserving reports whether p says that its data path is stalled.
 func (p *peer) unserving() bool { return p.stat.Flags&bus.StatStuck != 0 }
 
-type ban struct {
-	id     bus.NodeID
-	until  Mono
-	rowVer uint64 // of the node's row at its removal; 0 if the node was unknown
-	lifted bool   // by a MEET; the entry only filters late notices of the removal
-}
-
 // maxNodes bounds the table.
 const maxNodes = 16384
 
@@ -161,68 +154,6 @@ func (t *membership) rehash(p *peer) {
 	t.toggleHash(p.row.ID, p.hash)
 	p.hash = rowHash(&p.row)
 	t.toggleHash(p.row.ID, p.hash)
-}
-
-func (t *membership) banIndex(id bus.NodeID) (int, bool) {
-	return slices.BinarySearchFunc(t.bans, id, func(b ban, id bus.NodeID) int { return b.id.Compare(id) })
-}
-
-// ban keeps a node out of the table for at least d.
-func (t *membership) ban(id bus.NodeID, d Mono) {
-	i, exists := t.banIndex(id)
-	if !exists {
-		t.bans = slices.Insert(t.bans, i, ban{id: id})
-	} else if t.bans[i].lifted {
-		t.bans[i] = ban{id: id}
-	}
-	t.bans[i].until = max(t.bans[i].until, t.now+d)
-	if p := t.find(id); p != nil {
-		t.bans[i].rowVer = p.row.Ver
-	}
-}
-
-// missedBans returns the bans that the sender of these rows has missed. A newer row shows that the node has run since its removal,
-// and that the sender may have added it again.
-func (t *membership) missedBans(rows []bus.Row) (missed []bus.Ban) {
-	for i := range rows {
-		at, exists := t.banIndex(rows[i].ID)
-		if left := t.banLeft(rows[i].ID); exists && left > 0 && rows[i].Ver <= t.bans[at].rowVer {
-			missed = append(missed, bus.Ban{ID: rows[i].ID, LeftMs: uint32(left / Millisecond)})
-		}
-	}
-	return missed
-}
-
-// banNoticeDelay allows for network delay. Gossip carries the remaining time of a ban, so the receiver computes an end
-// that is too late by the time in transit.
-const banNoticeDelay = Second
-
-// unban lifts a ban. Other members still have it, and may gossip it until it ends.
-func (t *membership) unban(id bus.NodeID) {
-	if i, exists := t.banIndex(id); exists && !t.bans[i].lifted {
-		t.bans[i] = ban{id: id, until: t.now + t.cfg.BanTime + banNoticeDelay, lifted: true}
-	}
-}
-
-// readmitted reports whether a gossiped ban, with the remaining time left, is one that CLUSTER MEET has already lifted
-// here.
-func (t *membership) readmitted(id bus.NodeID, left Mono) bool {
-	i, exists := t.banIndex(id)
-	return exists && t.bans[i].lifted && t.now+left <= t.bans[i].until
-}
-
-// banLeft returns for how long a node remains banned, or 0.
-func (t *membership) banLeft(id bus.NodeID) Mono {
-	if i, exists := t.banIndex(id); exists && !t.bans[i].lifted {
-		return max(0, t.bans[i].until-t.now)
-	}
-	return 0
-}
-
-func (t *membership) banned(id bus.NodeID) bool { return t.banLeft(id) > 0 }
-
-func (t *membership) expireBans() {
-	t.bans = slices.DeleteFunc(t.bans, func(b ban) bool { return b.until <= t.now })
 }
 
 // incarnationOf returns p as a member of an in-sync set.

@@ -130,8 +130,8 @@ func (q *newsQueue) write(b *bus.Ping, x news) {
 			b.Fails = append(b.Fails, bus.FailNote{ID: x.fail, Ver: p.row.Ver, By: q.self, Count: uint16(len(p.reports))})
 		}
 	case !x.ban.IsZero():
-		if left := q.members.banLeft(x.ban); left > 0 {
-			b.Bans = append(b.Bans, bus.Ban{ID: x.ban, LeftMs: uint32(left / Millisecond)})
+		if ban, running := q.members.banOf(x.ban); running {
+			b.Bans = append(b.Bans, ban)
 		}
 	}
 }

@@ -163,6 +163,10 @@ func (m *Machine) encode(key string) string {
 		for _, id := range m.forgotten {
 			forgotten = append(forgotten, id.String())
 		}
+		var bans []string
+		for _, b := range m.members.runningBans() {
+			bans = append(bans, fmt.Sprintf("%s:%d:%d", b.ID, b.Admission, b.LeftMs))
+		}
 		var open []string
 		for _, o := range m.marks.open {
 			dir := ">"
@@ -172,9 +176,10 @@ func (m *Machine) encode(key string) string {
 			open = append(open, fmt.Sprintf("%d%s%s", o.Slot, dir, o.Peer))
 		}
 		return fmt.Sprintf("id=%s cluster=%s boot=%d inc=%d epoch=%d fence=%d newer=%d newerinc=%d open=%s forgotten=%s "+
-			"saves=%d site=%d lease=%d foreign=%d foreignid=%s row=%s", m.self, m.cluster, m.boot, m.inc,
+			"saves=%d site=%d lease=%d foreign=%d foreignid=%s bans=%s row=%s", m.self, m.cluster, m.boot, m.inc,
 			m.epoch, m.leader.durableFence(), m.newer.life, m.newer.inc, strings.Join(open, ","), strings.Join(forgotten, ","),
-			m.saves.count, m.probation.site, m.voter.grants.longest, b2i(m.data.foreign.held), m.data.foreign.history, m.pack(&bus.Table{Rows: []bus.Row{row}}))
+			m.saves.count, m.probation.site, m.voter.grants.longest, b2i(m.data.foreign.held), m.data.foreign.history, strings.Join(bans, ","),
+			m.pack(&bus.Table{Rows: []bus.Row{row}}))
 	case "node":
 		if p := m.members.find(id); p != nil && p != m.me {
 			return m.pack(&bus.Table{Rows: []bus.Row{p.row}})
@@ -335,6 +340,14 @@ func (m *Machine) restoreRecord(r topology.Record) {
 		for _, name := range strings.Split(f["forgotten"], ",") {
 			if id, ok := bus.ParseNodeID(name); ok {
 				m.forgotten = append(m.forgotten, id)
+			}
+		}
+		for text := range strings.SplitSeq(f["bans"], ",") {
+			name, numbers, _ := strings.Cut(text, ":")
+			id, ok := bus.ParseNodeID(name)
+			b := bus.Ban{ID: id}
+			if _, err := fmt.Sscanf(numbers, "%d:%d", &b.Admission, &b.LeftMs); ok && err == nil {
+				m.members.ban(b)
 			}
 		}
 		for _, o := range strings.Split(f["open"], ",") {

@@ -4,8 +4,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/sextantdb/sextant/bus"
 )
 
 func TestLateNoticeOfARemovalDoesNotCancelAJoin(t *testing.T) {
@@ -16,12 +14,13 @@ func TestLateNoticeOfARemovalDoesNotCancelAJoin(t *testing.T) {
 		x.m.cfg.BanTime = 8 * Second
 		x.ok(Admin{Kind: AdminForget, Node: removed.id.String()})
 	}
+	ban, running := other.m.members.banOf(removed.id)
+	require.True(t, running)
 	removed.ok(Admin{Kind: AdminReset})
 	row := entry.m.me.row
 	removed.ok(Admin{Kind: AdminMeet, IP: row.IP, Port: row.Port, CPort: row.CPort})
 	n.until(Second, "the MEET", func() bool { return entry.m.members.find(removed.id) != nil })
-	require.True(t, other.m.members.banned(removed.id))
-	entry.m.learnBan(&bus.Ban{ID: removed.id, LeftMs: uint32(other.m.members.banLeft(removed.id) / Millisecond)})
+	entry.m.applyBan(ban, false)
 	n.until(20*Second, "the join", func() bool { return other.m.members.find(removed.id) != nil })
 
 	other.ok(Admin{Kind: AdminForget, Node: removed.id.String()})

@@ -330,8 +330,8 @@ func (r rules) incarnationAfter(inc uint64) uint64 {
 func (r rules) sameCluster(a, b bus.ClusterID) bool { return a == b || r.omits(RuleClusterID) }
 
 // keepsOut: gossip does not bring a forgotten node back while it is banned (S33).
-func (r rules) keepsOut(members *membership, id bus.NodeID) bool {
-	return members.banned(id) && !r.omits(RuleBan)
+func (r rules) keepsOut(members *membership, row *bus.Row) bool {
+	return members.excludes(row) && !r.omits(RuleBan)
 }
 
 // sharesBootIDs: nodes tell each other which process of a node is the newest, and an older one stands down.

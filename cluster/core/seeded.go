@@ -29,8 +29,6 @@ type searched struct {
 const (
 	// minPermit is the least time for which AdminFound and AdminSearch hold. It covers the pause between two surveys of the seeds.
 	minPermit = 3 * Second
-	// briefBan is the shortest ban of a node that never joined; see banTimeOf.
-	briefBan = 3 * Second
 	// maxSearched bounds the addresses of AdminSearch.
 	maxSearched = 1024
 )
@@ -61,16 +59,6 @@ func (m *Machine) setClaims(a *Admin) (refusal string) {
 // permitFounding is AdminFound.
 func (f *former) permitFounding(seeds []bus.NodeID) {
 	f.permit = permit{seeds, f.now + max(f.t(), minPermit)}
-}
-
-// banTimeOf returns how long CLUSTER FORGET keeps p out. Seeded nodes forget a failed node without an address by themselves, although it
-// may only be cut off. Its next MEET lifts the ban at the seed alone, so the ban lasts just long enough to reach all members.
-func (m *Machine) banTimeOf(p *peer) Mono {
-	neverJoined := m.cfg.Seeded && p.failed() && p.row.IP == "" && p.seenIP == "" && p.row.Host == ""
-	if neverJoined {
-		return min(m.cfg.BanTime, max(m.t(), briefBan))
-	}
-	return m.cfg.BanTime
 }
 
 // search is AdminSearch.

@@ -67,7 +67,7 @@ func (m *Machine) learn(row *bus.Row, origin bool) {
 		m.refute(row)
 		return
 	}
-	if row.ID.IsZero() || m.rules.keepsOut(&m.members, row.ID) {
+	if row.ID.IsZero() || m.rules.keepsOut(&m.members, row) {
 		return
 	}
 	p := m.members.find(row.ID)
@@ -77,7 +77,14 @@ func (m *Machine) learn(row *bus.Row, origin bool) {
 			return
 		}
 		p = m.add(row.ID)
+		if m.members.unban(row.ID) {
+			m.save("self")
+		}
 	} else if !row.Newer(&p.row) {
+		if row.Admission > p.row.Admission {
+			p.row.Admission = row.Admission
+			m.saveSoon("node." + row.ID.String())
+		}
 		return
 	}
 	reborn := p.row.Life != 0 && row.Life > p.row.Life
@@ -93,8 +100,10 @@ func (m *Machine) learn(row *bus.Row, origin bool) {
 	if p.row.Exit != nil || row.Exit != nil { // elections rely on it
 		m.save("node." + row.ID.String())
 	}
-	claims := p.row.Slots
-	if p.row = *row; row.Flags&bus.RowFormed != 0 && !m.formed() {
+	claims, admission := p.row.Slots, max(p.row.Admission, row.Admission)
+	p.row = *row
+	p.row.Admission = admission
+	if row.Flags&bus.RowFormed != 0 && !m.formed() {
 		p.row.Slots = claims // they are in a map that I have not heard of
 	}
 	if reborn {
@@ -128,18 +137,9 @@ func (m *Machine) add(id bus.NodeID) *peer {
 	return p
 }
 
-// remove forgets a node and, with a ban, keeps it out for a while.
-func (m *Machine) remove(id bus.NodeID, left Mono) {
-	if left > 0 {
-		m.members.ban(id, left)
-	}
-	p := m.members.find(id)
-	if p == nil || id == m.self {
-		return
-	}
-	if left > 0 {
-		m.noteForgotten(p)
-	}
+// remove drops another node from the table.
+func (m *Machine) remove(p *peer) {
+	id := p.row.ID
 	m.members.remove(p)
 	m.live.nodeRemoved(id)
 	m.save("node." + id.String())
@@ -268,7 +268,7 @@ func (m *Machine) ofFormed() bool { return m.formed() || m.joining }
 func (m *Machine) adopt(c bus.ClusterID, from bus.NodeID, formed bool, why string) {
 	for _, p := range append([]*peer(nil), m.members.nodes...) {
 		if formed && p != m.me && p.row.ID != from && len(p.row.Slots) > 0 {
-			m.remove(p.row.ID, 0)
+			m.remove(p)
 		}
 	}
 	m.joining = formed
@@ -300,7 +300,6 @@ func (m *Machine) onMeet(msg *bus.Msg, b *bus.Meet, addr string) {
 			m.adopt(msg.Cluster, msg.From, b.Formed, "CLUSTER MEET from "+msg.From.Short())
 		}
 		m.youAre(b.YouAre)
-		m.members.unban(msg.From)
 		m.admit(&b.Row, msg, addr)
 	} else {
 		m.refuse("meet", refuse)
@@ -339,7 +338,6 @@ func (m *Machine) onMeetAck(msg *bus.Msg, b *bus.MeetAck, addr string) {
 		m.adopt(msg.Cluster, msg.From, b.Formed, "met "+msg.From.Short())
 	}
 	m.youAre(b.YouAre)
-	m.members.unban(msg.From)
 	m.admit(&b.Row, msg, addr)
 }
 
@@ -361,9 +359,9 @@ func (m *Machine) admit(row *bus.Row, msg *bus.Msg, addr string) {
 		return // a repeat: the table is on its way
 	}
 	if m.formed() && m.members.find(row.ID) != nil {
-		m.changed(func(*bus.Row) {}) // the other node may have forgotten this one; see missedBans
+		m.changed(func(*bus.Row) {}) // the other node may have forgotten this one; see ban.go
 	}
-	m.learn(row, true)
+	m.learn(m.members.admitted(*row), true)
 	p := m.members.find(row.ID)
 	if p == nil {
 		return

@@ -33,7 +33,6 @@ type checker struct {
 	installed map[bus.NodeID]uint64
 	lives     map[bus.Member]dataLife
 	forgotten map[bus.NodeID]core.Mono
-	bans      map[bannedBy]int // the life in which the member removed the node
 	metAt     core.Mono
 
 	served map[bus.ShardID]served // last executed command of a shard
@@ -100,7 +99,6 @@ func (c *checker) init(w *World) {
 	*c = checker{w: w, setAt: map[verKey]core.Mono{}, cloned: cloneRecords{holders: map[recKey][]*proc{}}, decided: map[recKey]bus.Rec{}, newest: map[bus.ShardID]bus.Rec{}, raised: map[bus.ShardID][]bus.Rec{},
 		sets: map[verKey]voterSet{}, topSet: map[bus.ClusterID]uint64{}, maps: map[verKey]string{}, topMap: map[bus.ClusterID]uint64{},
 		regs: map[bus.NodeID]map[bus.ShardID]bus.Register{}, installed: map[bus.NodeID]uint64{}, lives: map[bus.Member]dataLife{},
-		bans:      map[bannedBy]int{},
 		forgotten: map[bus.NodeID]core.Mono{}, served: map[bus.ShardID]served{}, rounds: map[round]*ballotBox{}, codec: bus.NewCodec()}
 	c.owner, c.slotBy = make([]bus.ShardID, w.p.Keys), make([]slotServed, w.p.Keys)
 	c.last, c.sure = map[bus.ShardID]*write{}, make([]uint64, w.p.Keys)
@@ -756,7 +754,7 @@ func (c *checker) viewed(p *proc, v *topology.View) {
 	}
 	for id, t := range c.forgotten { // each entry is set alone: order does not matter
 		if p.started >= t {
-			continue // bans do not outlive a process, as in Redis
+			continue // it may have been down when the ban was gossiped
 		}
 		if _, ok := v.Find(id); !ok && id != p.id {
 			if p.missed == nil {

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/sextantdb/sextant/bus"
-	"github.com/sextantdb/sextant/cluster/topology"
 )
 
 // This file recognizes the failures whose causes docs/internals/testing.md lists. They remain violations, under names of their own,
@@ -12,13 +11,12 @@ import (
 
 const (
 	inheritedFloor = "a strict shard waits for a former member because of an inherited floor"
-	outlivedBan    = "a forgotten node is listed again because the members that banned it have restarted"
 	unmarkedFiles  = "files without a marker, as of release 0.3.0, won a cold start"
 )
 
 // known reports whether the violation has a recognized cause.
 func (v *Violation) known() bool {
-	return slices.Contains([]string{inheritedFloor, outlivedBan, unmarkedFiles}, v.Name)
+	return slices.Contains([]string{inheritedFloor, unmarkedFiles}, v.Name)
 }
 
 // waitsAtInheritedFloor reports whether a strict shard waits only because the voters report an earlier primary's floor with the marker
@@ -61,52 +59,4 @@ func (l loss) cannotOrderUnmarkedFiles() bool {
 		forked := !listed && q.data.isUnmarked() && q.data.replid != own.replid
 		return l.survives(q) && !outranked && !forked
 	})
-}
-
-// noteView follows the views of p for the functions of this file. old is nil for the first view of a process.
-func (c *checker) noteView(p *proc, old, v *topology.View) {
-	if old == nil || len(old.Nodes) == len(v.Nodes) {
-		return
-	}
-	for i := range old.Nodes {
-		if _, kept := v.Find(old.Nodes[i].ID); !kept && !old.Nodes[i].Handshake {
-			c.bans[bannedBy{old.Nodes[i].ID, p}] = p.life
-		}
-	}
-}
-
-// bannedBy names the ban of a node on one member.
-type bannedBy struct {
-	id     bus.NodeID
-	member *proc
-}
-
-// listsOnlyOutlivedBans reports whether the members list nodes that do not exist, and each of those was forgotten only by processes
-// that have ended since.
-func (w *World) listsOnlyOutlivedBans() (found bool) {
-	for _, p := range w.joined() {
-		if !p.up || p.view == nil || p.view.State != topology.StateOK {
-			return false
-		}
-		for i := range p.view.Nodes {
-			if id := p.view.Nodes[i].ID; w.byID(id) == nil {
-				if !w.banWasOutlived(id) {
-					return false
-				}
-				found = true
-			}
-		}
-	}
-	return found
-}
-
-func (w *World) banWasOutlived(id bus.NodeID) (banned bool) {
-	for _, p := range w.procs {
-		run, removed := w.check.bans[bannedBy{id, p}]
-		if removed && run == p.life {
-			return false
-		}
-		banned = banned || removed
-	}
-	return banned
 }

@@ -367,7 +367,6 @@ func (p *proc) publish(v *topology.View) {
 	old := p.view
 	p.view = v
 	p.w.check.viewed(p, v)
-	p.w.check.noteView(p, old, v)
 	if p.id != v.Self {
 		if p.w.ids[p.id] == p {
 			delete(p.w.ids, p.id)

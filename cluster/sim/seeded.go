@@ -239,11 +239,7 @@ func (f *fleet) converge() bool {
 		w.until(limit, healthy)
 	}
 	if !healthy() {
-		name := "not converged"
-		if f.ready() && w.listsOnlyOutlivedBans() {
-			name = outlivedBan
-		}
-		w.violated(name, "%s; %s\n%s", f.unready(), w.unwell(), w.dump())
+		w.violated("not converged", "%s; %s\n%s", f.unready(), w.unwell(), w.dump())
 	}
 	return w.bad == nil
 }

@@ -120,7 +120,6 @@ type Machine struct {
 	present  stopwatch // since the unformed nodes last changed
 	refused  stopwatch // since this node, holding claims, first tried to join
 	unknown  stopwatch // since this member found that no seed knows it
-	excluded stopwatch // since this member, without a quorum, found a serving seed that does not know it
 	queue    stopwatch // since the nodes that are placed before this one last changed
 	meetings int       // rotates over the seeds
 }

@@ -35,15 +35,11 @@ func (m *Machine) reconnect(s *step) Status {
 			}
 		}
 	}
-	// Nodes that were forgotten together still know each other. They wait, because a MEET too soon after the ban does not lift it on
-	// every member.
-	if v.HasQuorum || !slices.ContainsFunc(strangers, func(x *Seed) bool { return x.Report.Serving && !x.Report.KnowsCaller }) {
-		m.excluded = stopwatch{}
-	} else if m.excluded.elapsed(s.Now, 0) >= 2*s.NodeTimeout {
+	// Nodes that were forgotten together still know each other.
+	if !v.HasQuorum && slices.ContainsFunc(strangers, func(x *Seed) bool { return x.Report.Serving && !x.Report.KnowsCaller }) {
 		acquainted = false
 	}
 	// A node that is forgotten while it runs stays out. One that starts among strangers was replaced while it was down.
-	// It meets every such seed, because only a MEET lifts a member's ban.
 	if m.ready || len(strangers) == 0 || acquainted && !m.returned {
 		m.unknown = stopwatch{}
 		return Status{}
