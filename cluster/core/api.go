@@ -512,22 +512,24 @@ type Event struct {
 
 // Inspect is what a checker may look at.
 type Inspect struct {
-	Self      bus.NodeID
-	Cluster   bus.ClusterID
-	Inc       uint64
-	Shard     bus.ShardID
-	Leading   bool // holds a decided record of which it is the primary
-	Rec       bus.Rec
-	Epoch     uint64 // fence: nothing older is obeyed
-	Lease     Mono
-	VoterVer  uint64
-	Voters    []bus.NodeID
-	IsVoter   bool
-	Frozen    bool
-	Regs      []bus.Register // this voter's registers, sorted by shard
-	SlotVer   uint64
-	SlotReg   bus.SlotReg
-	Electing  bool
-	Weights   []uint16 // by index of Voters; nil: one vote each
-	Installed uint64   // version of the voter set that this node votes in
+	Self     bus.NodeID
+	Cluster  bus.ClusterID
+	Inc      uint64
+	Shard    bus.ShardID
+	Leading  bool // holds a decided record of which it is the primary
+	Rec      bus.Rec
+	Epoch    uint64 // fence: nothing older is obeyed
+	Lease    Mono
+	VoterVer uint64
+	Voters   []bus.NodeID
+	IsVoter  bool
+	Frozen   bool
+	Regs     []bus.Register // this voter's registers, sorted by shard
+	SlotVer  uint64
+	SlotReg  bus.SlotReg
+	Electing bool
+	// HandingOver is true while a primary has released its lease for a handover.
+	HandingOver bool
+	Weights     []uint16 // by index of Voters; nil: one vote each
+	Installed   uint64   // version of the voter set that this node votes in
 }

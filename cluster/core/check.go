@@ -78,7 +78,7 @@ func (m *Machine) Inspect() Inspect {
 	return Inspect{Self: m.self, Cluster: m.cluster, Inc: m.inc, Shard: m.me.row.Shard, Leading: m.leader.leads(rec), Rec: *rec,
 		Epoch: m.leader.fence, Lease: m.leader.deadline(), VoterVer: m.voterVer, Voters: m.voters, Weights: m.weights, Installed: m.voter.ver,
 		IsVoter: m.voter.isMember(), Frozen: m.voter.frozen, Regs: m.voter.durableRegisters(),
-		SlotVer: m.slots.ver, SlotReg: m.voter.slots, Electing: m.leader.election.phase != idle}
+		SlotVer: m.slots.ver, SlotReg: m.voter.slots, Electing: m.leader.election.phase != idle, HandingOver: m.leader.lease.released}
 }
 
 // Hash is a hash over everything the machine has said since it was made: two runs with the

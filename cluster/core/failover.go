@@ -67,12 +67,16 @@ func (l *leader) confirm(rec *bus.Rec) {
 	if _, quorum := l.survey.voterReports(c.seq); !quorum || !l.survey.shardAnswered(c.seq) && !e.timer.Expired(l.now, l.votingTimeout()/2) {
 		return
 	}
-	if _, blocked := l.candidacy(rec); blocked != noObstacle && blocked != notNeeded {
-		l.loseRound(lostBecause("this node is no longer the best candidate"), l.retryEvery())
-		return
-	}
+	_, blocked := l.candidacy(rec)
 	all := l.survey.rank(base, c.seq)
-	if own := all.find(l.self); all.awaited(own) == nil {
+	own := all.find(l.self)
+	mayWin := all.awaited(own) == nil
+	if blocked == awaitsCopy && mayWin { // the survey only estimates the base record, which the votes have now settled
+		blocked = noObstacle
+	}
+	if blocked != noObstacle && blocked != notNeeded {
+		l.loseRound(lostBecause("this node is no longer the best candidate"), l.retryEvery())
+	} else if mayWin {
 		next := l.successorOf(base)
 		next.ISR, next.Forced = all.nextSet(own), base.Forced || !own.intact || !l.rules.eligible(base, own.member)
 		if primary := all.find(base.Primary.ID); primary != nil && !all.complete(own) && all.givesUp(own, primary) {

@@ -130,8 +130,15 @@ func TestCandidatesOnSlowDisksDoNotDuel(t *testing.T) {
 // The handover times out during its election. The old primary then stands too, while its replica is still connected.
 func TestShardRecoversFromAHandoverOnSlowDisks(t *testing.T) {
 	released := 0
+	var seeds []uint64
+	if *simSeeds == 0 {
+		seeds = []uint64{1799564939000046} // the survey counts an unchosen record, and the votes do not
+	}
 	for i := range uint64(seedCount(24, 4)) {
-		pl := HarshPlan(*simSeed + i)
+		seeds = append(seeds, *simSeed+i)
+	}
+	for _, seed := range seeds {
+		pl := HarshPlan(seed)
 		pl.Primaries, pl.Replicas = 3, 1
 		o := beginOperations(pl, *simTrace)
 		w := o.w

@@ -309,7 +309,7 @@ func (w *World) heal() {
 	w.log("=== healed")
 	w.calm()
 	began, last, acted := w.now, w.now, -w.p.T
-	limit := w.p.healLimit()
+	limit, handedOver := w.p.healLimit(), w.now
 	for w.bad == nil {
 		w.removals = slices.DeleteFunc(w.removals, removal.ended)
 		if len(w.removals) > 0 {
@@ -324,8 +324,11 @@ func (w *World) heal() {
 				last = w.now
 			}
 		}
-		if w.now-last > w.progressLimit() {
-			w.checkProgress(w.now - last)
+		if slices.ContainsFunc(w.procs, func(p *proc) bool { return p.up && p.insp.HandingOver }) {
+			handedOver = w.now
+		}
+		if waited := w.now - max(last, handedOver); waited > w.progressLimit() {
+			w.checkProgress(waited)
 		}
 		if w.now-last > limit+w.coldLimit() {
 			w.violated("not converged", "%s; %d ms after the operator's last act, %d ms after the last fault\n%s", w.unwell(), (w.now-last)/ms, (w.now-began)/ms, w.dump())
