@@ -11,15 +11,15 @@ import "github.com/sextantdb/sextant/bus"
 // as a copy, and a member can fail on the bus while it still acknowledges writes.
 
 // absentMembers returns the members that the next record must list as absent, and whether they differ from those in rec.
-func (l *leader) absentMembers(rec *bus.Rec) (ids []bus.NodeID, changed bool) {
-	if l.data.stat().Marker != l.marker() || l.inHandover() { // the floor is an offset after this primary's marker
+func (k *inSyncKeeper) absentMembers(rec *bus.Rec) (ids []bus.NodeID, changed bool) {
+	if k.data.stat().Marker != k.office.marker() || k.hand.running() { // the floor is an offset after this primary's marker
 		return nil, false
 	}
-	idle := l.now-l.data.wroteAt >= l.t()/2
+	idle := k.now-k.data.wroteAt >= k.t()/2
 	for _, x := range rec.ISR {
-		q := l.members.find(x.ID)
-		failed := l.cfg.Strict && idle && q != nil && q != l.me && q.failed()
-		stillAway := rec.IsAbsent(x.ID) && !l.dataSideReports(l.data.report.Caught, x)
+		q := k.members.find(x.ID)
+		failed := k.cfg.Strict && idle && q != nil && q != k.me && q.failed()
+		stillAway := rec.IsAbsent(x.ID) && !k.dataSideReports(k.data.report.Caught, x)
 		absent := failed || stillAway
 		if absent {
 			ids = append(ids, x.ID)
@@ -30,13 +30,13 @@ func (l *leader) absentMembers(rec *bus.Rec) (ids []bus.NodeID, changed bool) {
 }
 
 // proposeAbsent proposes the successor of rec that lists ids as absent.
-func (l *leader) proposeAbsent(rec *bus.Rec, ids []bus.NodeID) {
-	next := l.recordWith(rec, bus.NodeID{}, nil)
-	next.Absent = listAbsent(ids, bus.Position{Marker: l.marker(), Offset: l.data.report.LastWrite})
-	l.changeSet(rec, next)
+func (k *inSyncKeeper) proposeAbsent(rec *bus.Rec, ids []bus.NodeID) {
+	next := k.recordWith(rec, bus.NodeID{}, nil)
+	next.Absent = listAbsent(ids, bus.Position{Marker: k.office.marker(), Offset: k.data.report.LastWrite})
+	k.changeSet(rec, next)
 	for _, id := range ids {
-		if l.proposal.rec != nil && !rec.IsAbsent(id) {
-			l.out.event(EvInSyncRemoval, id, rec.Epoch, "it has failed. It can still take over if it returns before the next write")
+		if k.proposer.rec != nil && !rec.IsAbsent(id) {
+			k.out.event(EvInSyncRemoval, id, rec.Epoch, "it has failed. It can still take over if it returns before the next write")
 		}
 	}
 }

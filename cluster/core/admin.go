@@ -62,11 +62,11 @@ func (m *Machine) onAdmin(a *Admin) {
 	case AdminForget, AdminReset, AdminLeave:
 		m.depart(a)
 	case AdminStay:
-		m.departures.stay()
+		m.exits.stay()
 		m.setLeaving(false)
 		m.reply(a.Tok, "")
 	case AdminStopped:
-		m.follow(func(r *bus.Row) { r.Unchanged, r.Exit = uint64(a.Epoch), m.leader.exitNotice(a) })
+		m.follow(func(r *bus.Row) { r.Unchanged, r.Exit = uint64(a.Epoch), m.lease.exitNotice(a) })
 		m.reply(a.Tok, "")
 	case AdminRecover:
 		m.recoverQuorum(a.Tok)
@@ -174,8 +174,8 @@ func (m *Machine) replicate(a *Admin) string {
 	case !m.isReplica() && (m.claimed() > 0 || a.Keys > 0):
 		return "ERR To set a master the node must be empty and without assigned slots."
 	}
-	m.leader.endHandover("told to replicate another node")
-	m.leader.cancelFirstRecord()
+	m.departure.endHandover("told to replicate another node")
+	m.candidate.cancelFirstRecord()
 	m.changed(func(r *bus.Row) { r.Primary, r.Shard = p.row.ID, p.row.Shard })
 	return ""
 }
@@ -286,7 +286,7 @@ func (m *Machine) setSlot(a *Admin) {
 		m.reply(a.Tok, "ERR Invalid or out of range slot")
 		return
 	}
-	if a.Kind != AdminSetSlotNode && m.leader.handingOver() { // the heir has been told what is open, or is just being told
+	if a.Kind != AdminSetSlotNode && m.departure.handingOver() { // the heir has been told what is open, or is just being told
 		m.reply(a.Tok, "TRYAGAIN Slot migration state cannot be changed now: "+handingOver)
 		return
 	}
@@ -443,7 +443,7 @@ func (m *Machine) bumpEpoch(a *Admin) {
 		m.replyText(a.Tok, fmt.Sprintf("%s %d", word, m.me.row.Epoch))
 		return
 	}
-	m.leader.bumpEpoch(a.Tok)
+	m.candidate.bumpEpoch(a.Tok)
 }
 
 func (m *Machine) setConfigEpoch(a *Admin) string {
@@ -464,14 +464,14 @@ func (m *Machine) setConfigEpoch(a *Admin) string {
 
 func (m *Machine) failover(a *Admin) {
 	if a.Mode == FailoverAbort {
-		m.leader.abortHandover("aborted by the operator")
-		m.leader.cancelOrder()
+		m.departure.abortHandover("aborted by the operator")
+		m.candidate.cancelOrder()
 		m.reply(a.Tok, "")
 		return
 	}
 	primary := m.members.find(m.myPrimary())
 	switch {
-	case a.Mode != FailoverPlain && m.leader.notice.active(): // the shard has no primary, and this node may have been the last one
+	case a.Mode != FailoverPlain && m.candidate.notice.active(): // the shard has no primary, and this node may have been the last one
 		primary = nil
 	case !m.isReplica():
 		m.reply(a.Tok, "ERR You should send CLUSTER FAILOVER to a replica")
@@ -482,12 +482,12 @@ func (m *Machine) failover(a *Admin) {
 	case a.Mode == FailoverPlain && (primary.marked() || !primary.linked):
 		m.reply(a.Tok, "ERR Master is down or failed, please use CLUSTER FAILOVER FORCE")
 		return
-	case a.Mode == FailoverPlain && m.leader.hand.role == handReplica && m.leader.hand.peer == primary.row.ID:
-		m.leader.repeatHandover()
+	case a.Mode == FailoverPlain && m.departure.hand.role == handReplica && m.departure.hand.peer == primary.row.ID:
+		m.departure.repeatHandover()
 		m.reply(a.Tok, "")
 		return
 	}
-	m.leader.endHandover("superseded by a new CLUSTER FAILOVER")
+	m.departure.endHandover("superseded by a new CLUSTER FAILOVER")
 	m.reply(a.Tok, "")
 	reason := bus.VoteForce
 	if a.Mode == FailoverTakeover {
@@ -495,7 +495,7 @@ func (m *Machine) failover(a *Admin) {
 	}
 	switch {
 	case a.Mode == FailoverPlain:
-		m.leader.requestHandover(primary.row.ID)
+		m.departure.requestHandover(primary.row.ID)
 	case !m.formed():
 		m.takeClaims(primary, reason)
 	default:
@@ -503,10 +503,10 @@ func (m *Machine) failover(a *Admin) {
 		if primary != nil && !primary.marked() && primary.linked {
 			// A primary that lives is asked to step down, which loses nothing and takes three round
 			// trips; its lease would have to run out otherwise. It need not answer.
-			m.leader.requestHandover(primary.row.ID)
+			m.departure.requestHandover(primary.row.ID)
 			startAt += clamp(m.t()/10, 50*Millisecond, 500*Millisecond)
 		}
-		m.leader.orderElection(reason, startAt, m.now+max(m.cfg.HandoverTimeout, 3*m.t()))
+		m.candidate.orderElection(reason, startAt, m.now+max(m.cfg.HandoverTimeout, 3*m.t()))
 	}
 }
 
@@ -537,7 +537,7 @@ func (m *Machine) reset(a *Admin) string {
 		}
 	}
 	m.voter.resign(max(m.voter.ver, m.voterVer))
-	m.leader.endHandover("reset")
+	m.departure.endHandover("reset")
 	m.leader.clear(0)
 	m.listeningSince, m.data.foreign = m.now, foreignCopy{}
 	m.change.clear()

@@ -28,11 +28,11 @@ func TestAbandonedBumpDoesNotFreezeTheInSyncSet(t *testing.T) {
 	primary, replica := n.nodes[0], n.nodes[3]
 	rec := primary.view.Rec
 	require.Equal(t, rec.Shard, replica.view.Shard)
-	primary.m.leader.election.epoch = primary.m.epoch + 1
+	primary.m.candidate.election.epoch = primary.m.epoch + 1
 	for _, x := range n.nodes {
 		if slices.Contains(primary.m.voters, x.id) {
 			r := x.m.voter.register(rec.Shard)
-			r.Promised, r.bumpFrom = primary.m.leader.election.epoch, rec.Epoch
+			r.Promised, r.bumpFrom = primary.m.candidate.election.epoch, rec.Epoch
 		}
 	}
 	replica.kill()

@@ -61,8 +61,8 @@ func (m *Machine) Check() error {
 	if m.formed() && m.me.row.Slots != nil {
 		return fmt.Errorf("claims outlived the formation")
 	}
-	if m.leader.leading && m.leader.lease.expires != 0 && m.leader.lease.expires > m.now+m.t() {
-		return fmt.Errorf("lease of %d ms is longer than the node timeout", (m.leader.lease.expires-m.now)/Millisecond)
+	if m.office.leading && m.lease.expires != 0 && m.lease.expires > m.now+m.t() {
+		return fmt.Errorf("lease of %d ms is longer than the node timeout", (m.lease.expires-m.now)/Millisecond)
 	}
 	for i := 1; i < len(m.marks.open); i++ {
 		if m.marks.open[i-1].Slot >= m.marks.open[i].Slot {
@@ -75,10 +75,10 @@ func (m *Machine) Check() error {
 // Inspect copies facts for checkers.
 func (m *Machine) Inspect() Inspect {
 	rec := m.rec(m.me.row.Shard)
-	return Inspect{Self: m.self, Cluster: m.cluster, Inc: m.inc, Shard: m.me.row.Shard, Leading: m.leader.leads(rec), Rec: *rec,
-		Epoch: m.leader.fence, Lease: m.leader.deadline(), VoterVer: m.voterVer, Voters: m.voters, Weights: m.weights, Installed: m.voter.ver,
+	return Inspect{Self: m.self, Cluster: m.cluster, Inc: m.inc, Shard: m.me.row.Shard, Leading: m.office.leads(rec), Rec: *rec,
+		Epoch: m.office.fence, Lease: m.lease.deadline(), VoterVer: m.voterVer, Voters: m.voters, Weights: m.weights, Installed: m.voter.ver,
 		IsVoter: m.voter.isMember(), Frozen: m.voter.frozen, Regs: m.voter.durableRegisters(),
-		SlotVer: m.slots.ver, SlotReg: m.voter.slots, Electing: m.leader.election.phase != idle, HandingOver: m.leader.lease.released}
+		SlotVer: m.slots.ver, SlotReg: m.voter.slots, Electing: m.candidate.election.phase != idle, HandingOver: m.lease.released}
 }
 
 // Hash is a hash over everything the machine has said since it was made: two runs with the

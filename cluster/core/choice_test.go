@@ -312,7 +312,7 @@ func TestReplicasTakeTurnsToJoin(t *testing.T) {
 		x.start(false)
 	}
 	n.until(10*Second, "both have had a turn", func() bool {
-		required[primary.m.leader.inSync.joining.ID] = true
+		required[primary.m.inSync.joining.ID] = true
 		return required[n.nodes[1].id] && required[n.nodes[2].id]
 	})
 }

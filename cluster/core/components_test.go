@@ -60,7 +60,7 @@ func (in *componentInputs) lastSent() bus.Body {
 }
 
 func (in *componentInputs) planner() *voterPlanner {
-	return &voterPlanner{env: &in.env, members: &in.members, live: &in.live, chosen: &in.chosen, owners: &in.owners, voter: &voterState{}, departures: &departureQueue{}}
+	return &voterPlanner{env: &in.env, members: &in.members, live: &in.live, chosen: &in.chosen, owners: &in.owners, voter: &voterState{}, exits: &exitQueue{}}
 }
 
 func TestSlotProposerReturnsTheChosenMapBeforeItReplies(t *testing.T) {
@@ -179,7 +179,7 @@ func TestChangerReturnsTheNextVersionOnceAQuorumHasInstalledIt(t *testing.T) {
 
 func TestDeparturesWaitInOrderForAVoterChangeUntilTheirDeadline(t *testing.T) {
 	in := newComponentInputs()
-	ds := departures{env: &in.env, members: &in.members, live: &in.live, chosen: &in.chosen, data: &localData{}, plan: in.planner(),
+	ds := exitWaits{env: &in.env, members: &in.members, live: &in.live, chosen: &in.chosen, data: &localData{}, plan: in.planner(),
 		change: &changeState{phase: changeFreezing}, out: &in.out}
 	ds.add(&Admin{Kind: AdminForget, Tok: 1})
 	ds.add(&Admin{Kind: AdminForget, Tok: 2, Grouped: true}) // by itself, it would not wait

@@ -135,7 +135,7 @@ func (d *localData) awaitsSync() bool {
 	return d.report.FullSync || d.report.Handshaking || d.syncingAt != 0 && d.now-d.syncingAt < d.t()
 }
 
-// stat describes the copy. It lacks the flags that nodeStatus and leader add.
+// stat describes the copy. It lacks the flags that nodeStatus adds.
 func (d *localData) stat() bus.Stat {
 	l := &d.report
 	s := bus.Stat{Shard: d.shard(), ReplID: l.ReplID, ReplID2: l.ReplID2, Second: l.Second, Offset: max(l.Offset, l.Promised), Unchanged: l.Unchanged}
@@ -161,19 +161,26 @@ func flagIf(set bool, flag bus.StatFlags) bus.StatFlags {
 	return 0
 }
 
-// nodeStatus reads the parts of the machine that a bus.Stat describes, except for the leader.
+// nodeStatus reads the parts of the machine that a bus.Stat describes.
 type nodeStatus struct {
-	data   *localData
-	saves  *saveQueue
-	voter  *voterState
-	change *changeState
+	data     *localData
+	saves    *saveQueue
+	voter    *voterState
+	change   *changeState
+	lease    *leaseHolder
+	election *election
 }
 
+// stat describes this node to others.
 func (n nodeStatus) stat() bus.Stat {
 	d, c := n.data, n.data.chosen
 	s := d.stat()
 	s.Flags |= flagIf(max(n.saves.lag(d.now), d.report.DiskWait) > d.t(), bus.StatSlowDisk) |
 		flagIf(c.formed() && slices.Contains(c.voters, d.self) && n.voter.lostPromises(d.cluster, c.voterVer), bus.StatForgot) |
-		flagIf(n.change.installPending(c.voterVer), bus.StatNewSet)
+		flagIf(n.change.installPending(c.voterVer), bus.StatNewSet) | flagIf(n.lease.unleased(), bus.StatUnleased)
+	s.Standing = n.election.phase != idle
+	if !c.isReplica() {
+		s.Cache, s.Needed = d.asCache()
+	}
 	return s
 }

@@ -166,7 +166,7 @@ func TestHandoverTimesOut(t *testing.T) {
 		n.run(Second)
 		n.nodes[3].step(Input{Kind: InAdmin, Admin: &Admin{Kind: AdminFailover}})
 		p := n.nodes[0]
-		for p.m.leader.hand.role != handPrimary || p.m.leader.hand.step != after {
+		for p.m.departure.hand.role != handPrimary || p.m.departure.hand.step != after {
 			n.run(Millisecond / 4)
 		}
 		require.NotZero(t, p.pause)
@@ -186,7 +186,7 @@ func TestALeaseGivenBackIsOver(t *testing.T) {
 		p, heir := n.nodes[0], n.nodes[3]
 		epoch := p.view.Rec.Epoch
 		heir.ok(Admin{Kind: AdminFailover})
-		for !p.m.leader.lease.released {
+		for !p.m.lease.released {
 			n.run(Millisecond / 4)
 		}
 		heir.kill()
@@ -207,24 +207,24 @@ func TestAHandoverIsOutrun(t *testing.T) {
 		n.run(Second)
 		m := n.nodes[3].m
 		rec := *m.rec(m.me.row.Shard)
-		m.leader.hand = handover{role: handReplica, peer: rec.Primary.ID, step: bus.HandoverGo, epoch: rec.Epoch, until: m.now + Second}
-		m.leader.order.reason, m.leader.order.until = bus.VoteHandover, m.now+Second
-		reason, _ := m.leader.candidacy(&rec)
+		m.departure.hand = handover{role: handReplica, peer: rec.Primary.ID, step: bus.HandoverGo, epoch: rec.Epoch, until: m.now + Second}
+		m.candidate.order.reason, m.candidate.order.until = bus.VoteHandover, m.now+Second
+		reason, _ := m.candidate.candidacy(&rec)
 		require.Equal(t, bus.VoteHandover, reason)
-		m.leader.startRound(&rec, reason)
-		_, loss := m.leader.recordToPropose(&rec)
+		m.candidate.startRound(&rec, reason)
+		_, loss := m.candidate.recordToPropose(&rec)
 		require.Empty(t, loss)
 		rec.Epoch++
 		if heard {
 			m.learnRec(&rec, false)
 		} else {
 			for _, v := range m.voters {
-				m.onVoterAnswer(m.members.find(v), &bus.Msg{Header: n.nodes[1].m.header(n.nodes[1].m.voterVer), Body: &bus.VoteAck{Shard: rec.Shard, Epoch: m.leader.election.epoch, Rec: rec}})
+				m.onVoterAnswer(m.members.find(v), &bus.Msg{Header: n.nodes[1].m.header(n.nodes[1].m.voterVer), Body: &bus.VoteAck{Shard: rec.Shard, Epoch: m.candidate.election.epoch, Rec: rec}})
 			}
 		}
-		require.Equal(t, idle, m.leader.election.phase)
-		require.Equal(t, handNone, m.leader.hand.role)
-		_, no := m.leader.candidacy(&rec)
+		require.Equal(t, idle, m.candidate.election.phase)
+		require.Equal(t, handNone, m.departure.hand.role)
+		_, no := m.candidate.candidacy(&rec)
 		require.Equal(t, notNeeded, no)
 	}
 }
@@ -237,13 +237,13 @@ func TestABarrierOfAnotherHistory(t *testing.T) {
 	m, p := n.nodes[3].m, n.nodes[0]
 	l := Local{ReplID: bus.NodeID{77}, Offset: 100, LinkUp: true}
 	m.Step(n.now, Input{Kind: InLocal, Local: &l})
-	m.leader.requestHandover(p.id)
+	m.departure.requestHandover(p.id)
 	m.Step(n.now, Input{Kind: InMsg, From: p.id, Msg: &bus.Msg{Header: p.m.header(p.m.voterVer),
-		Body: &bus.Handover{Step: bus.HandoverBarrier, Shard: m.me.row.Shard, Epoch: 1, Tok: m.leader.hand.tok, Offset: 50, ReplID: p.local.ReplID}}})
-	require.Equal(t, bus.HandoverBarrier, m.leader.hand.step)
+		Body: &bus.Handover{Step: bus.HandoverBarrier, Shard: m.me.row.Shard, Epoch: 1, Tok: m.departure.hand.tok, Offset: 50, ReplID: p.local.ReplID}}})
+	require.Equal(t, bus.HandoverBarrier, m.departure.hand.step)
 	l.ReplID, l.Offset = p.local.ReplID, 50
 	m.Step(n.now, Input{Kind: InLocal, Local: &l})
-	require.Equal(t, bus.HandoverReady, m.leader.hand.step)
+	require.Equal(t, bus.HandoverReady, m.departure.hand.step)
 }
 
 // An unfinished FAILOVER is called off by ABORT.

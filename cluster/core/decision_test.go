@@ -235,7 +235,7 @@ func TestAReplicaThatIsNotInTheRecordYet(t *testing.T) {
 			heir.ok(Admin{Kind: AdminMeet, IP: "127.0.0.1", Port: 7000, CPort: 17000})
 			n.until(5*Second, "known to all", func() bool { return n.agree(4, 4) })
 			heir.ok(Admin{Kind: AdminReplicate, Node: old.id.String()})
-			old.m.leader.inSync.joinAt = Never // no time to enter it
+			old.m.inSync.joinAt = Never // no time to enter it
 			if has == "nothing, as the primary" {
 				n.cut[[2]int{1, 3}], n.cut[[2]int{3, 1}] = true, true
 			} else {
@@ -489,7 +489,7 @@ func TestARestartedPrimaryRepeatsItsProposal(t *testing.T) {
 			}
 			named[k] = rec.ISR
 		}
-		if x == p && p.m.leader.proposal.rec != nil && !died {
+		if x == p && p.m.proposer.rec != nil && !died {
 			died = true
 			p.kill()
 		}

@@ -34,7 +34,7 @@ func Era(ver uint64) uint64 { return ver >> eraDrawn }
 
 // tickEra begins a new era when an order to take over waits for voters that are lost.
 func (m *Machine) tickEra() {
-	if !m.leader.ordered(bus.VoteTakeover) || m.slots.ver == 0 {
+	if !m.candidate.ordered(bus.VoteTakeover) || m.slots.ver == 0 {
 		return
 	}
 	if m.now-m.change.setAt <= eraSpacing*m.t() { // else two who cannot hear each other's voters, only of them, replace them in turn
@@ -42,7 +42,7 @@ func (m *Machine) tickEra() {
 	}
 	if m.quorumLost() {
 		m.recovery.begin("CLUSTER FAILOVER TAKEOVER", 0)
-		m.leader.extendOrder(m.now + 3*m.t()) // the new voters vote T from now
+		m.candidate.extendOrder(m.now + 3*m.t()) // the new voters vote T from now
 	}
 }
 

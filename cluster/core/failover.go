@@ -20,27 +20,27 @@ type confirmation struct {
 }
 
 // failoverCandidacy is candidacy for a shard without a working primary.
-func (l *leader) failoverCandidacy() (bus.VoteReason, obstacle) {
-	l.survey.poll()
-	base := l.survey.expectedBase()
-	if base == nil || l.survey.awaitsFirstAnswers() {
-		l.notice.expire()
+func (c *candidate) failoverCandidacy() (bus.VoteReason, obstacle) {
+	c.survey.poll()
+	base := c.survey.expectedBase()
+	if base == nil || c.survey.awaitsFirstAnswers() {
+		c.notice.expire()
 		return 0, awaitsCopy
 	}
-	if l.cfg.Strict && l.ordered(bus.VoteForce) && !l.forceCanWin(base) {
-		l.cancelOrder() // otherwise it would depose the primary once that has returned and added this node to the set
-		l.out.emit(forceRefusedEvent(l.member(), base))
+	if c.cfg.Strict && c.ordered(bus.VoteForce) && !c.forceCanWin(base) {
+		c.cancelOrder() // otherwise it would depose the primary once that has returned and added this node to the set
+		c.out.emit(forceRefusedEvent(c.member(), base))
 	}
-	all := l.survey.rank(base, 0)
-	own := all.find(l.self)
+	all := c.survey.rank(base, 0)
+	own := all.find(c.self)
 	awaited := all.awaited(own)
 	if own.prospect == never {
 		awaited = cmp.Or(awaited, all.find(base.Primary.ID), own)
 	}
-	if awaited != nil && l.survey.leaseOver() {
-		l.notice.set(all, own, awaited)
+	if awaited != nil && c.survey.leaseOver() {
+		c.notice.set(all, own, awaited)
 	} else {
-		l.notice.clear()
+		c.notice.clear()
 	}
 	switch {
 	case awaited != nil:
@@ -53,55 +53,55 @@ func (l *leader) failoverCandidacy() (bus.VoteReason, obstacle) {
 
 // confirm proposes this node if reports that were made after a quorum of promises allow it. Otherwise the round stays
 // open until its timeout, because a further promise can change the base record, and a further report the result.
-func (l *leader) confirm(rec *bus.Rec) {
-	e := &l.election
-	if !l.chosen.isQuorum(func(i int) bool { return e.votes[i] != nil }) {
+func (c *candidate) confirm(rec *bus.Rec) {
+	e := &c.election
+	if !c.chosen.isQuorum(func(i int) bool { return e.votes[i] != nil }) {
 		return
 	}
-	base, c := l.rules.baseRecord(e.votes, l.chosen.voterConfig, rec), &e.confirmation
-	if fenced := l.survey.fenced(base); c.seq == 0 || c.primary != base.Primary || c.fenced != fenced {
-		*c = confirmation{l.survey.ask(), base.Primary, fenced}
-		e.timer.Begin(l.now)
+	base, confirmed := c.rules.baseRecord(e.votes, c.chosen.voterConfig, rec), &e.confirmation
+	if fenced := c.survey.fenced(base); confirmed.seq == 0 || confirmed.primary != base.Primary || confirmed.fenced != fenced {
+		*confirmed = confirmation{c.survey.ask(), base.Primary, fenced}
+		e.timer.Begin(c.now)
 	}
-	l.survey.poll()
-	if _, quorum := l.survey.voterReports(c.seq); !quorum || !l.survey.shardAnswered(c.seq) && !e.timer.Expired(l.now, l.votingTimeout()/2) {
+	c.survey.poll()
+	if _, quorum := c.survey.voterReports(confirmed.seq); !quorum || !c.survey.shardAnswered(confirmed.seq) && !e.timer.Expired(c.now, c.votingTimeout()/2) {
 		return
 	}
-	_, blocked := l.candidacy(rec)
-	all := l.survey.rank(base, c.seq)
-	own := all.find(l.self)
+	_, blocked := c.candidacy(rec)
+	all := c.survey.rank(base, confirmed.seq)
+	own := all.find(c.self)
 	mayWin := all.awaited(own) == nil
 	if blocked == awaitsCopy && mayWin { // the survey only estimates the base record, which the votes have now settled
 		blocked = noObstacle
 	}
 	if blocked != noObstacle && blocked != notNeeded {
-		l.loseRound(lostBecause("this node is no longer the best candidate"), l.retryEvery())
+		c.loseRound(lostBecause("this node is no longer the best candidate"), c.retryEvery())
 	} else if mayWin {
-		next := l.successorOf(base)
-		next.ISR, next.Forced = all.nextSet(own), base.Forced || !own.intact || !l.rules.eligible(base, own.member)
+		next := c.successorOf(base)
+		next.ISR, next.Forced = all.nextSet(own), base.Forced || !own.intact || !c.rules.eligible(base, own.member)
 		if primary := all.find(base.Primary.ID); primary != nil && !all.complete(own) && all.givesUp(own, primary) {
-			l.out.emit(cacheGivenUpEvent(base, own.position, all.floor))
+			c.out.emit(cacheGivenUpEvent(base, own.position, all.floor))
 		}
-		l.proposeSelf(rec, base, next)
+		c.proposeSelf(rec, base, next)
 	}
 }
 
 // successorOf returns the record that follows base with this node as its primary and only member.
-func (l *leader) successorOf(base *bus.Rec) *bus.Rec {
-	e, me := &l.election, l.member()
-	next := &bus.Rec{Shard: l.shard(), Epoch: e.epoch, Primary: me, VoterVer: l.chosen.voterVer, ISR: []bus.Member{me}}
-	if l.data.restoring() || e.reason == bus.VoteTakeover {
+func (c *candidate) successorOf(base *bus.Rec) *bus.Rec {
+	e, me := &c.election, c.member()
+	next := &bus.Rec{Shard: c.shard(), Epoch: e.epoch, Primary: me, VoterVer: c.chosen.voterVer, ISR: []bus.Member{me}}
+	if c.data.restoring() || e.reason == bus.VoteTakeover {
 		return next
 	}
 	keepers := slices.Clone(base.Keepers)
 	// If this node's files have no marker, the old primary becomes a keeper. Otherwise, after a restart, placeUnmarked
 	// would mistake those old files for data written in the new epoch.
-	keeps := e.reason == bus.VoteHandover || l.data.report.UnmarkedFiles
-	if p := l.members.find(base.Primary.ID); p != nil && (keeps || p.exit() != nil) && !slices.Contains(keepers, p.row.ID) {
+	keeps := e.reason == bus.VoteHandover || c.data.report.UnmarkedFiles
+	if p := c.members.find(base.Primary.ID); p != nil && (keeps || p.exit() != nil) && !slices.Contains(keepers, p.row.ID) {
 		keepers = append(keepers, p.row.ID)
 	}
 	for _, id := range keepers {
-		if id != l.self && l.members.find(id) != nil {
+		if id != c.self && c.members.find(id) != nil {
 			next.Keepers = append(next.Keepers, id)
 		}
 	}

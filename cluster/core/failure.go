@@ -16,7 +16,7 @@ func (m *Machine) stuckChanged() {
 		return
 	}
 	m.event(EvStuck, m.self, m.epoch, "command processing has resumed")
-	m.leader.renewNow()
+	m.lease.renewNow()
 	m.changed(func(*bus.Row) {})
 }
 
@@ -104,7 +104,7 @@ func (m *Machine) stateNow() (topology.State, string) {
 	} else if len(m.owners.electors()) == 0 {
 		return topology.StateFail, "no slot is assigned"
 	}
-	if why := m.leader.leaseRefusal(); why != "" {
+	if why := m.lease.leaseRefusal(); why != "" {
 		return topology.StateFail, why
 	}
 	if k, _ := m.members.index(m.self); m.owners.owned[k].count > 0 { // whoever writes to its slots is refused, so the state must not be ok

@@ -164,12 +164,12 @@ func TestReleasedLeaseIsNotTakenUpAgain(t *testing.T) {
 	tok++
 	heir.step(Input{Kind: InAdmin, Admin: &Admin{Kind: AdminFailover, Tok: tok}})
 	for range 1000 {
-		if old.m.leader.lease.released {
+		if old.m.lease.released {
 			break
 		}
 		n.run(Millisecond / 4)
 	}
-	require.True(t, old.m.leader.lease.released)
+	require.True(t, old.m.lease.released)
 	n.isolate(heir.i, true) // GO is lost
 	n.run(5 * Millisecond)  // the voters have heard of the release
 	tok++

@@ -66,7 +66,7 @@ func TestVotersGiveAHopelessForceNoPriority(t *testing.T) {
 	n, primary, replica := withoutReplicaInSync(t, true)
 	var request func()
 	request = func() {
-		l := &replica.m.leader
+		l := &replica.m.candidate
 		l.abandonRound()
 		l.startRound(replica.m.myRec(), bus.VoteForce)
 		n.at(n.cfg.NodeTimeout/4, request)

@@ -189,13 +189,13 @@ const deposedErr = "TRYAGAIN This primary lost its lease before the slots were r
 
 // deposed: another node may have become the primary, and have keys in slots that are empty here.
 func (sp *slotProposer) deposed() bool {
-	return sp.chosen.isReplica() || sp.leader.leaseRefusal() != ""
+	return sp.chosen.isReplica() || sp.lease.leaseRefusal() != ""
 }
 
 // mayGive says why this primary must not begin to give slots away: another node may be the primary, or soon be.
 func (sp *slotProposer) mayGive() string {
-	why := sp.leader.leaseRefusal()
-	if sp.leader.handingOver() {
+	why := sp.lease.leaseRefusal()
+	if sp.departure.handingOver() {
 		why = handingOver
 	}
 	if why != "" {

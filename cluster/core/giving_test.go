@@ -256,7 +256,7 @@ func TestHandoverWaitsForWhatIsBeingGiven(t *testing.T) {
 	n.run(Second)
 	n.check = nil
 	from.ok(Admin{Kind: AdminFailover})
-	n.until(Second, "asked", func() bool { return heir.m.leader.hand.role == handPrimary })
+	n.until(Second, "asked", func() bool { return heir.m.departure.hand.role == handPrimary })
 	for _, a := range []Admin{{Kind: AdminMoveSlots, Slots: slotsOf(9, 9)}, {Kind: AdminSetSlotNode, Slot: 9}} {
 		a.Node = to.id.String()
 		tok++
@@ -296,7 +296,7 @@ func TestWhoHasToBeElectedAnewGivesNothing(t *testing.T) {
 	m := n.nodes[0].m
 	require.False(t, m.prop.deposed())
 	require.Empty(t, m.prop.mayGive())
-	m.leader.fence = m.rec(m.me.row.Shard).Epoch + 1
+	m.office.fence = m.rec(m.me.row.Shard).Epoch + 1
 	require.True(t, m.prop.deposed())
 	require.NotEmpty(t, m.prop.mayGive())
 }
@@ -351,7 +351,7 @@ func TestFlushSlotsIsRefusedDuringAHandover(t *testing.T) {
 	primary.ok(Admin{Kind: AdminSetSlotNode, Slot: 1, Node: n.nodes[1].id.String()}) // its next proposal needs no prepare
 	n.run(Second)
 	replica.step(Input{Kind: InAdmin, Admin: &Admin{Kind: AdminFailover}})
-	for !replica.m.leader.hand.at(handReplica, bus.HandoverReady) {
+	for !replica.m.departure.hand.at(handReplica, bus.HandoverReady) {
 		n.run(Millisecond)
 	}
 	for _, i := range []int{1, 2, 4, 5} { // only a minority would accept the proposal before the primary releases its lease

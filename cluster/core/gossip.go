@@ -82,7 +82,7 @@ func (m *Machine) heard(p *peer, msg *bus.Msg, addr string) {
 		// Each start is counted in the state file, and an incarnation is in it before anyone hears of it: this one's is an old one.
 		behind := msg.Boot>>32 <= p.boot>>32 || msg.Inc < p.statInc || m.rules.stateRolledBack(msg.SavesAtBoot, p.saves)
 		if p.boot != 0 && slices.Contains(m.voters, p.row.ID) { // it has granted nothing since it stopped, so little may be left of the lease
-			m.leader.renewNow()
+			m.lease.renewNow()
 		}
 		p.boot, p.bornAt, p.twin, p.twinUpTo, p.twinAt = msg.Boot, m.now, behind, p.statInc, 0
 		p.slotVer, p.site, p.unleasedAt, p.saves = 0, msg.Site, 0, 0
@@ -127,7 +127,7 @@ func (m *Machine) onPing(p *peer, b *bus.Ping) {
 	}
 	if p.stat.Flags != b.Stat.Flags {
 		m.viewDirty = m.viewDirty || (p.stat.Flags^b.Stat.Flags)&bus.StatDetached != 0 && p.row.Shard == m.shard()
-		m.leader.checkSetNow()
+		m.inSync.checkSetNow()
 	}
 	p.noteStat(b.Stat, m.now)
 	m.youAre(b.YouAre)

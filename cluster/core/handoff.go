@@ -31,7 +31,7 @@ func (sp *slotProposer) fenceSlots(a *Admin) {
 
 // prepareImport gives a shard without slots its first record, so that it has an in-sync set and a lease before the handoff.
 func (m *Machine) prepareImport(a *Admin) {
-	m.leader.needFirstRecord()
+	m.candidate.needFirstRecord()
 	m.opened(a)
 }
 
@@ -49,7 +49,7 @@ func (sp *slotProposer) requireMap(msg *bus.Msg) {
 	if ack, ok := msg.Body.(*bus.LeaseAck); ok {
 		ver = max(ver, ack.SlotVer)
 	}
-	if !sp.leader.lease.held && sp.chosen.slots.ver > 0 && ver > max(sp.chosen.slots.ver, sp.required) {
+	if !sp.lease.held && sp.chosen.slots.ver > 0 && ver > max(sp.chosen.slots.ver, sp.required) {
 		sp.required, sp.out.viewDirty = ver, true
 	}
 }

@@ -22,7 +22,7 @@ func pausedForALateReplica(t *testing.T, acceptLag Mono) (n *net, primary, repli
 	primary, replica = n.nodes[0], n.nodes[3]
 	primary.local.Offset, replica.behind = 100, 50
 	replica.ok(Admin{Kind: AdminFailover})
-	n.until(Second, "paused", func() bool { return replica.m.leader.hand.at(handReplica, bus.HandoverBarrier) })
+	n.until(Second, "paused", func() bool { return replica.m.departure.hand.at(handReplica, bus.HandoverBarrier) })
 
 	n.lag = map[bus.Kind]Mono{bus.KindAcceptAck: acceptLag}
 	n.check = func(x *tnode) {
@@ -40,7 +40,7 @@ func TestPrimaryKeepsItsLeaseUntilItsSuccessorHasRejoined(t *testing.T) {
 			n.run(50 * Millisecond)
 			replica.behind = 0
 			n.run(Second)
-			require.True(t, primary.m.leader.lease.held, "the primary serves reads")
+			require.True(t, primary.m.lease.held, "the primary serves reads")
 
 			n.lag, n.check = nil, catchUp
 			n.until(Second, "promoted", replica.serves)
@@ -53,10 +53,10 @@ func TestPrimaryResumesAtOnceIfItsSuccessorCannotWin(t *testing.T) {
 	n, primary, replica := pausedForALateReplica(t, 0)
 	n.run(50 * Millisecond)
 	replica.behind = 0
-	n.until(Second, "ready", func() bool { return replica.m.leader.hand.step == bus.HandoverReady })
-	primary.m.leader.hand.step = bus.HandoverGo
-	primary.m.leader.releaseLease()
-	n.until(Second, "the primary serves", func() bool { return !primary.m.leader.inHandover() && primary.serves() })
+	n.until(Second, "ready", func() bool { return replica.m.departure.hand.step == bus.HandoverReady })
+	primary.m.departure.hand.step = bus.HandoverGo
+	primary.m.lease.releaseLease()
+	n.until(Second, "the primary serves", func() bool { return !primary.m.departure.hand.running() && primary.serves() })
 }
 
 func TestRepeatedFailoverLeavesTheElectionRunning(t *testing.T) {
@@ -66,7 +66,7 @@ func TestRepeatedFailoverLeavesTheElectionRunning(t *testing.T) {
 	replica := n.nodes[3]
 	n.lag = map[bus.Kind]Mono{bus.KindVoteAck: 100 * Millisecond}
 	replica.ok(Admin{Kind: AdminFailover})
-	n.until(Second, "the election", func() bool { return replica.m.leader.election.phase == voting })
+	n.until(Second, "the election", func() bool { return replica.m.candidate.election.phase == voting })
 	replica.ok(Admin{Kind: AdminFailover})
 	n.until(Second, "promoted", replica.serves)
 }
@@ -79,7 +79,7 @@ func TestRepeatedFailoverDoesNotProlongThePause(t *testing.T) {
 		replica := n.nodes[3]
 		n.lag = map[bus.Kind]Mono{bus.KindHandover: 50 * Millisecond}
 		replica.ok(Admin{Kind: AdminFailover})
-		n.until(Second, "the step", func() bool { return replica.m.leader.hand.step == step })
+		n.until(Second, "the step", func() bool { return replica.m.departure.hand.step == step })
 		replica.ok(Admin{Kind: AdminFailover})
 		n.until(400*Millisecond, "promoted", replica.serves)
 	}

@@ -16,17 +16,17 @@ func (x intactEpochs) since(epoch uint64) uint64 {
 }
 
 // intactSince is View.IntactSince.
-func (l *leader) intactSince() uint64 { return l.intact.since(l.chosen.myRec().Epoch) }
+func (c *candidate) intactSince() uint64 { return c.intact.since(c.chosen.myRec().Epoch) }
 
 // intactAfter returns the range that applies if this node wins its election as the successor of base.
-func (l *leader) intactAfter(base *bus.Rec) intactEpochs {
-	e, h := &l.election, &l.hand
+func (c *candidate) intactAfter(base *bus.Rec) intactEpochs {
+	e, h := &c.election, c.hand
 	next := intactEpochs{first: e.epoch, last: e.epoch}
 	switch {
-	case e.reason == bus.VoteHandover && h.at(handReplica, bus.HandoverGo) && base.Epoch == h.epoch && !l.data.restoring():
+	case e.reason == bus.VoteHandover && h.at(handReplica, bus.HandoverGo) && base.Epoch == h.epoch && !c.data.restoring():
 		next.first = h.intactSince
-	case base.Primary == l.member():
-		next.first = l.intact.since(base.Epoch)
+	case base.Primary == c.member():
+		next.first = c.intact.since(base.Epoch)
 	}
 	return next
 }

@@ -31,18 +31,17 @@ func (t *lagLimit) sample(own bus.Position, now, window Mono) {
 // exceededBy is false for a lag of less than one window, and true for more than two.
 func (t *lagLimit) exceededBy(q *peer) bool { return q.stat.Offset+lagSlack < t.target }
 
-func (l *leader) sampleLag() {
-	own, joinLag := l.data.stat().Position(), asyncJoinLag
-	if l.cfg.Strict {
+func (k *inSyncKeeper) sampleLag() {
+	own, joinLag := k.data.stat().Position(), asyncJoinLag
+	if k.cfg.Strict {
 		joinLag = strictJoinLag
 	}
-	l.inSync.joinLag.sample(own, l.now, joinLag)
-	l.inSync.validLag.sample(own, l.now, l.cfg.MaxDataAge)
+	k.joinLag.sample(own, k.now, joinLag)
+	k.validLag.sample(own, k.now, k.cfg.MaxDataAge)
 }
 
 // tooFarToJoin reports whether a replica must catch up first. A successor need not, because a handover pauses writes for it.
-func (l *leader) tooFarToJoin(q *peer) bool {
-	s := &l.inSync
-	successor := l.me.leaving() || s.successor == q.row.ID && l.now < s.successorUntil
-	return !successor && s.joinLag.exceededBy(q)
+func (k *inSyncKeeper) tooFarToJoin(q *peer) bool {
+	successor := k.me.leaving() || k.successor == q.row.ID && k.now < k.successorUntil
+	return !successor && k.joinLag.exceededBy(q)
 }

@@ -110,37 +110,36 @@ func (s *lateSpell) describe() string {
 }
 
 // trackSpells updates the spells from the data side's report.
-func (l *leader) trackSpells() {
-	s := &l.inSync
-	for _, x := range s.required.Members {
-		if s.spells[x.ID] == nil && l.dataSideReports(l.data.report.Late, x) {
-			if s.spells == nil {
-				s.spells = map[bus.NodeID]*lateSpell{}
+func (k *inSyncKeeper) trackSpells() {
+	for _, x := range k.required.Members {
+		if k.spells[x.ID] == nil && k.dataSideReports(k.data.report.Late, x) {
+			if k.spells == nil {
+				k.spells = map[bus.NodeID]*lateSpell{}
 			}
-			s.spells[x.ID] = &lateSpell{countedFrom: l.now}
+			k.spells[x.ID] = &lateSpell{countedFrom: k.now}
 		}
 	}
-	for id, spell := range s.spells {
-		spell.step(l.observeLateness(id))
-		if spell.over(l.now, l.t()) {
-			delete(s.spells, id)
+	for id, spell := range k.spells {
+		spell.step(k.observeLateness(id))
+		if spell.over(k.now, k.t()) {
+			delete(k.spells, id)
 		}
 	}
 }
 
 // decideOnLate returns the reason to remove a late replica, or "" if this primary keeps waiting for it.
-func (l *leader) decideOnLate(replica bus.NodeID) string {
-	o := l.observeLateness(replica)
+func (k *inSyncKeeper) decideOnLate(replica bus.NodeID) string {
+	o := k.observeLateness(replica)
 	o.deciding = true
-	if q := l.members.find(replica); l.cfg.AckTimeout <= 0 && q != nil && !q.failed() {
+	if q := k.members.find(replica); k.cfg.AckTimeout <= 0 && q != nil && !q.failed() {
 		o.mayExtend = true
-		o.silentFor = l.live.silent(q)
-		o.suspected = l.suspectedLinks(replica)
-		o.votersSteady = l.quorumWithout(replica, func(r *roundTrips) bool {
-			return r.steadySince(l.now-frozenAckTimeouts*o.ackTimeout, l.now, o.ackTimeout)
+		o.silentFor = k.live.silent(q)
+		o.suspected = k.suspectedLinks(replica)
+		o.votersSteady = k.quorumWithout(replica, func(r *roundTrips) bool {
+			return r.steadySince(k.now-frozenAckTimeouts*o.ackTimeout, k.now, o.ackTimeout)
 		})
 	}
-	spell := l.inSync.spells[replica]
+	spell := k.spells[replica]
 	if spell.step(o) {
 		return ""
 	}
@@ -148,19 +147,19 @@ func (l *leader) decideOnLate(replica bus.NodeID) string {
 }
 
 // observeLateness returns the observation of a replica that has a spell, without the fields for a decision.
-func (l *leader) observeLateness(replica bus.NodeID) lateObservation {
-	o := lateObservation{now: l.now, ackTimeout: l.ackTimeout(), nodeTimeout: l.t()}
-	o.late = slices.ContainsFunc(l.inSync.required.Members, func(x bus.Member) bool {
-		return x.ID == replica && l.dataSideReports(l.data.report.Late, x)
+func (k *inSyncKeeper) observeLateness(replica bus.NodeID) lateObservation {
+	o := lateObservation{now: k.now, ackTimeout: k.ackTimeout(), nodeTimeout: k.t()}
+	o.late = slices.ContainsFunc(k.required.Members, func(x bus.Member) bool {
+		return x.ID == replica && k.dataSideReports(k.data.report.Late, x)
 	})
-	since := l.inSync.spells[replica].countedFrom
-	o.votersTimedOut = !l.quorumWithout(replica, func(r *roundTrips) bool { return !r.timedOutSince(since, l.now, o.ackTimeout) })
+	since := k.spells[replica].countedFrom
+	o.votersTimedOut = !k.quorumWithout(replica, func(r *roundTrips) bool { return !r.timedOutSince(since, k.now, o.ackTimeout) })
 	return o
 }
 
 // quorumWithout reports whether this primary and the voters with good links form a quorum without the replica.
-func (l *leader) quorumWithout(replica bus.NodeID, good func(*roundTrips) bool) bool {
-	return l.chosen.quorumOf(func(id bus.NodeID) bool {
-		return id == l.self || id != replica && good(l.roundTripsTo(id))
+func (k *inSyncKeeper) quorumWithout(replica bus.NodeID, good func(*roundTrips) bool) bool {
+	return k.chosen.quorumOf(func(id bus.NodeID) bool {
+		return id == k.self || id != replica && good(k.lease.roundTripsTo(id))
 	})
 }

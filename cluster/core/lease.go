@@ -13,8 +13,24 @@ import (
 // time at which it sent the request, and shortens it by the allowed clock drift, whereas the voter counts from receipt.
 // A successor needs a quorum of votes, which includes at least one voter that granted the lease.
 
-// lease is a primary's right to serve.
-type lease struct {
+// leaseHolder requests and counts the grants of this primary's lease. The state is volatile.
+type leaseHolder struct {
+	*env
+	members *membership  // read only
+	live    *liveness    // read only
+	chosen  *chosenState // read only
+	owners  *slotOwners
+	data    *localData
+	status  nodeStatus
+	office  *office     // read only
+	pause   *writePause // read only
+	out     *output
+
+	leaseState
+}
+
+// leaseState is a primary's right to serve.
+type leaseState struct {
 	acked    []Mono // by voter index: the earliest time at which that voter's grant ends
 	refused  []bool // by voter index: it has promised a higher epoch, and has granted nothing since
 	expires  Mono   // the latest time until which a quorum honors the lease
@@ -31,6 +47,9 @@ type lease struct {
 	provisionalUntil Mono
 
 	announcedUnleased bool // bus.StatUnleased as last sent to the shard
+
+	claimLease claimLease
+	roundTrips map[bus.NodeID]*roundTrips // of the requests, by voter
 }
 
 // claimLease is a primary's right to serve before the cluster has voters. The primary may serve while it has heard,
@@ -45,228 +64,275 @@ type claimLease struct {
 	heard               []Mono // scratch space
 }
 
-func (l *leader) expiry() Mono { return l.rules.servesUntil(l.lease.expires) }
+func (h *leaseHolder) expiry() Mono { return h.rules.servesUntil(h.expires) }
 
 // deadline is the time after which this node must not execute commands on its shard's slots.
-func (l *leader) deadline() Mono {
-	if l.dormant() || l.me.exit() != nil {
+func (h *leaseHolder) deadline() Mono {
+	if h.dormant() || h.me.exit() != nil {
 		return 0
 	}
-	if !l.chosen.formed() {
-		return l.claimDeadline()
+	if !h.chosen.formed() {
+		return h.claimDeadline()
 	}
-	rec := l.chosen.myRec()
-	if rec.IsZero() && !l.chosen.isReplica() {
-		return l.lease.provisionalUntil
+	rec := h.chosen.myRec()
+	if rec.IsZero() && !h.chosen.isReplica() {
+		return h.provisionalUntil
 	}
-	if !l.leads(rec) || l.lease.released {
+	if !h.office.leads(rec) || h.released {
 		return 0
 	}
-	return l.expiry()
+	return h.expiry()
 }
 
 // leaseExpired is why a primary without a lease does not serve.
 const leaseExpired = "primary lease expired"
 
 // leaseRefusal returns why the primary of record must not serve. It is empty if it may, or if this node is not that primary.
-func (l *leader) leaseRefusal() string {
-	switch rec := l.chosen.myRec(); {
-	case !l.chosen.formed() || rec.Primary.ID != l.self:
-	case !l.leads(rec):
+func (h *leaseHolder) leaseRefusal() string {
+	switch rec := h.chosen.myRec(); {
+	case !h.chosen.formed() || rec.Primary.ID != h.self:
+	case !h.office.leads(rec):
 		return notElected
-	case l.lease.released:
+	case h.released:
 		return handingOver
-	case l.now >= l.expiry():
+	case h.now >= h.expiry():
 		return leaseExpired
 	}
 	return ""
 }
 
 // unleased is bus.StatUnleased.
-func (l *leader) unleased() bool {
-	return l.chosen.formed() && l.chosen.myRec().Primary.ID == l.self && !l.lease.held && !l.lease.released
+func (h *leaseHolder) unleased() bool {
+	return h.chosen.formed() && h.chosen.myRec().Primary.ID == h.self && !h.held && !h.released
 }
 
 // unleasedChanged reports whether this primary has lost or regained its lease since the last call.
-func (l *leader) unleasedChanged() bool {
-	was := l.lease.announcedUnleased
-	l.lease.announcedUnleased = l.unleased()
-	return was != l.lease.announcedUnleased
+func (h *leaseHolder) unleasedChanged() bool {
+	was := h.announcedUnleased
+	h.announcedUnleased = h.unleased()
+	return was != h.announcedUnleased
+}
+
+// wake returns when the next renewal is due, or the lease ends.
+func (h *leaseHolder) wake() Mono {
+	at := Never
+	if h.office.leading && !h.released {
+		at = h.renewAt
+	}
+	if h.office.leading && h.held {
+		at = min(at, h.expiry())
+	}
+	return at
+}
+
+// roleChanged drops the lease when this node begins or ceases to lead.
+func (h *leaseHolder) roleChanged() {
+	h.released, h.expires, h.held, h.provisional, h.renewAt = false, 0, false, false, h.now
+	if !h.office.leading {
+		h.roundTrips = nil
+	} else if h.now < h.provisionalUntil {
+		h.expires, h.provisional = h.provisionalUntil, true
+	}
+}
+
+// elected counts the acceptances of this node's record as grants, so that it serves at once. A primary that has only raised its epoch
+// keeps its lease.
+func (h *leaseHolder) elected(promoted bool) {
+	if promoted {
+		h.released, h.expires, h.held = false, 0, false
+	}
+	h.extendLease()
+	h.renewAt = h.now + (h.expires-h.now)/5
+}
+
+// votersChanged asks the new voters at once.
+func (h *leaseHolder) votersChanged() {
+	h.forgetLeaseAcks()
+	h.abandonRoundTrips()
+	h.renewNow()
+}
+
+// end stops serving under the grants so far.
+func (h *leaseHolder) end() { h.expires, h.provisional = min(h.expires, h.now), false }
+
+// onRefusal records that voter i will never renew this epoch's lease. It reports whether the others can still grant one.
+func (h *leaseHolder) onRefusal(i int) bool {
+	h.refused[i] = true
+	return !h.chosen.blocks(func(i int) bool { return h.refused[i] || !h.live.available(h.chosen.voters[i]) })
 }
 
 // renewNow makes the next step request a renewal.
-func (l *leader) renewNow() { l.lease.renewAt = l.now }
+func (h *leaseHolder) renewNow() { h.renewAt = h.now }
 
 // renewLease sends the renewal requests if they are due, and reports whether it did.
-func (l *leader) renewLease(rec *bus.Rec) bool {
-	ls := &l.lease
-	if ls.released || l.now < ls.renewAt {
+func (h *leaseHolder) renewLease(rec *bus.Rec) bool {
+	if h.released || h.now < h.renewAt {
 		return false
 	}
-	if l.withholdsRenewal(rec) {
-		ls.renewAt = l.now + l.tickEvery()
+	if h.withholdsRenewal(rec) {
+		h.renewAt = h.now + h.tickEvery()
 		return false
 	}
-	interval := l.t() / 5
-	if ls.expires <= l.now || ls.provisional {
-		interval = min(interval, l.members.resendEvery())
+	interval := h.t() / 5
+	if h.expires <= h.now || h.provisional {
+		interval = min(interval, h.members.resendEvery())
 	}
-	ls.renewAt, ls.requestedAt = l.now+interval, l.now
-	req := l.leaseRequest(rec)
-	for _, v := range l.chosen.voters {
-		l.requestLease(v, req)
+	h.renewAt, h.requestedAt = h.now+interval, h.now
+	req := h.leaseRequest(rec)
+	for _, v := range h.chosen.voters {
+		h.requestLease(v, req)
 	}
 	return true
 }
 
-func (l *leader) leaseRequest(rec *bus.Rec) *bus.LeaseReq {
-	return &bus.LeaseReq{Shard: rec.Shard, Epoch: rec.Epoch, TSend: int64(l.now), Stat: l.stat(), Duration: int64(l.t()), Floor: l.data.report.Floor}
+func (h *leaseHolder) leaseRequest(rec *bus.Rec) *bus.LeaseReq {
+	return &bus.LeaseReq{Shard: rec.Shard, Epoch: rec.Epoch, TSend: int64(h.now), Stat: h.status.stat(), Duration: int64(h.t()), Floor: h.data.report.Floor}
 }
 
-func (l *leader) requestLease(voter bus.NodeID, req *bus.LeaseReq) {
-	l.roundTripsTo(voter).sent(l.now, l.ackTimeout())
-	l.out.sendUrgent(voter, req, l.chosen.voterVer, 0)
+func (h *leaseHolder) requestLease(voter bus.NodeID, req *bus.LeaseReq) {
+	h.roundTripsTo(voter).sent(h.now, h.ackTimeout())
+	h.out.sendUrgent(voter, req, h.chosen.voterVer, 0)
 }
 
 // withholdsRenewal reports whether this primary could not serve under a lease, or would only delay its successor.
-func (l *leader) withholdsRenewal(rec *bus.Rec) bool {
-	return l.wantsNoLease() || l.awaitsMembers(rec) || l.rules.renewalFutile(l.now >= l.lease.expires, l.chosen.quorumOf(l.live.available))
+func (h *leaseHolder) withholdsRenewal(rec *bus.Rec) bool {
+	return h.wantsNoLease() || h.awaitsMembers(rec) || h.rules.renewalFutile(h.now >= h.expires, h.chosen.quorumOf(h.live.available))
 }
 
 // wantsNoLease reports whether this node cannot serve, or is leaving its shard to a replica.
-func (l *leader) wantsNoLease() bool {
-	return l.data.stuck() || l.me.exit() != nil || l.pause.yielded()
+func (h *leaseHolder) wantsNoLease() bool {
+	return h.data.stuck() || h.me.exit() != nil || h.pause.yielded()
 }
 
 // awaitsMembers reports whether a restarted strict primary still waits, for up to T/2, for an in-sync member to report
 // its position. That report could show that the primary's files lack writes.
-func (l *leader) awaitsMembers(rec *bus.Rec) bool {
-	return l.data.resumed && l.cfg.Strict && l.now-l.listeningSince < l.t()/2 && slices.ContainsFunc(rec.ISR, func(x bus.Member) bool {
-		q := l.members.find(x.ID)
-		return q != nil && q != l.me && !q.failed() && !q.leaving() && q.statAt == 0
+func (h *leaseHolder) awaitsMembers(rec *bus.Rec) bool {
+	return h.data.resumed && h.cfg.Strict && h.now-h.listeningSince < h.t()/2 && slices.ContainsFunc(rec.ISR, func(x bus.Member) bool {
+		q := h.members.find(x.ID)
+		return q != nil && q != h.me && !q.failed() && !q.leaving() && q.statAt == 0
 	})
 }
 
 // checkLease notices that the lease has been acquired or has expired.
-func (l *leader) checkLease(rec *bus.Rec) {
-	ls := &l.lease
-	held := l.now < l.expiry() && !ls.released
-	if held == ls.held {
+func (h *leaseHolder) checkLease(rec *bus.Rec) {
+	held := h.now < h.expiry() && !h.released
+	if held == h.held {
 		return
 	}
-	ls.held = held
+	h.held = held
 	if held {
-		l.data.resumed = false
-		l.out.event(EvLeaseHeld, l.self, rec.Epoch, "valid for %d ms", (ls.expires-l.now)/Millisecond)
+		h.data.resumed = false
+		h.out.event(EvLeaseHeld, h.self, rec.Epoch, "valid for %d ms", (h.expires-h.now)/Millisecond)
 	} else {
-		l.out.event(EvLeaseLost, l.self, rec.Epoch, "expired %d ms ago", (l.now-ls.expires)/Millisecond)
-		l.out.refuse("serve-lease-expired", fmt.Sprintf("epoch=%d", rec.Epoch))
+		h.out.event(EvLeaseLost, h.self, rec.Epoch, "expired %d ms ago", (h.now-h.expires)/Millisecond)
+		h.out.refuse("serve-lease-expired", fmt.Sprintf("epoch=%d", rec.Epoch))
 	}
-	l.out.viewDirty = true
+	h.out.viewDirty = true
 }
 
 // countLeaseAck records voter i's grant for the request sent at sentAt. granted is 0 if the voter does not name a duration.
-func (l *leader) countLeaseAck(i int, sentAt, granted Mono) {
-	ls := &l.lease
-	if sentAt <= 0 || sentAt > l.now || sentAt < ls.shortenedAt || i >= len(ls.acked) {
+func (h *leaseHolder) countLeaseAck(i int, sentAt, granted Mono) {
+	if len(h.acked) != len(h.chosen.voters) {
+		h.forgetLeaseAcks()
+	}
+	if sentAt <= 0 || sentAt > h.now || sentAt < h.shortenedAt {
 		return
 	}
-	ls.refused[i] = false
-	duration := l.rules.leaseDuration(l.t(), granted)
-	ls.renewAt = min(ls.renewAt, ls.requestedAt+duration/5)
-	ls.acked[i] = max(ls.acked[i], l.rules.leaseStart(sentAt, l.now)+l.withDrift(duration))
+	h.refused[i] = false
+	duration := h.rules.leaseDuration(h.t(), granted)
+	h.renewAt = min(h.renewAt, h.requestedAt+duration/5)
+	h.acked[i] = max(h.acked[i], h.rules.leaseStart(sentAt, h.now)+h.withDrift(duration))
 }
 
-func (l *leader) forgetLeaseAcks() {
-	l.lease.acked, l.lease.refused = make([]Mono, len(l.chosen.voters)), make([]bool, len(l.chosen.voters))
+func (h *leaseHolder) forgetLeaseAcks() {
+	h.acked, h.refused = make([]Mono, len(h.chosen.voters)), make([]bool, len(h.chosen.voters))
 }
 
 // extendLease moves the expiry to the latest time until which a quorum honors the lease.
-func (l *leader) extendLease() {
-	ls := &l.lease
-	for _, end := range ls.acked {
-		if end > 0 && (ls.provisional || end > ls.expires) && l.chosen.isQuorum(func(i int) bool { return ls.acked[i] >= end }) {
-			ls.expires, ls.provisional = max(ls.expires, end), false
+func (h *leaseHolder) extendLease() {
+	for _, end := range h.acked {
+		if end > 0 && (h.provisional || end > h.expires) && h.chosen.isQuorum(func(i int) bool { return h.acked[i] >= end }) {
+			h.expires, h.provisional = max(h.expires, end), false
 		}
 	}
 }
 
 // timeoutLowered gives up the part of the lease that exceeds the new node timeout.
-func (l *leader) timeoutLowered() {
-	ls, end := &l.lease, l.now+l.leaseSpan()
-	ls.expires, ls.shortenedAt, ls.renewAt = min(ls.expires, end), l.now, l.now
-	for i := range ls.acked {
-		ls.acked[i] = min(ls.acked[i], end)
+func (h *leaseHolder) timeoutLowered() {
+	end := h.now + h.leaseSpan()
+	h.expires, h.shortenedAt, h.renewAt = min(h.expires, end), h.now, h.now
+	for i := range h.acked {
+		h.acked[i] = min(h.acked[i], end)
 	}
 }
 
 // releaseLease durably gives up the current epoch for a handover.
-func (l *leader) releaseLease() {
-	l.lease.released, l.lease.held, l.out.viewDirty = true, false, true
-	l.out.save("self")
+func (h *leaseHolder) releaseLease() {
+	h.released, h.held, h.out.viewDirty = true, false, true
+	h.out.save("self")
 }
 
 // exitNotice returns what a primary announces at the end of a shutdown, which gives up its lease. It is nil on other nodes.
-func (l *leader) exitNotice(stopped *Admin) *bus.Exit {
+func (h *leaseHolder) exitNotice(stopped *Admin) *bus.Exit {
 	final := stopped.Final
-	if final.Marker != l.marker() { // the data side knows the offset of the last write only under its own marker
-		final = l.data.stat().Position()
+	if final.Marker != h.office.marker() { // the data side knows the offset of the last write only under its own marker
+		final = h.data.stat().Position()
 	}
-	if !l.leads(l.chosen.myRec()) || final.Marker.IsZero() {
+	if !h.office.leads(h.chosen.myRec()) || final.Marker.IsZero() {
 		return nil
 	}
 	return &bus.Exit{Final: final, Saved: stopped.Saved}
 }
 
 // trackClaimLease runs at each step until the cluster has voters.
-func (l *leader) trackClaimLease() { l.claimLease.deadline = l.claimDeadline() }
+func (h *leaseHolder) trackClaimLease() { h.claimLease.deadline = h.claimDeadline() }
 
 // convertClaimLease turns the claim lease into a provisional lease when the cluster gets its first voters. The primary
 // keeps serving for at most one renewal interval, so that clients see no gap before the first grant. lockedAt is when
 // this node accepted the first voter configuration. Serving until T after that is safe, because a new voter elects no
 // primary for T. If the configuration may be older, lockedAt is 0 and there is no provisional lease.
-func (l *leader) convertClaimLease(lockedAt Mono) {
-	if l.claimLease.deadline == 0 {
+func (h *leaseHolder) convertClaimLease(lockedAt Mono) {
+	if h.claimLease.deadline == 0 {
 		return
 	}
-	l.lease.provisionalUntil = 0
+	h.provisionalUntil = 0
 	if lockedAt != 0 {
-		l.lease.provisionalUntil = min(l.claimLease.deadline, l.now+l.t()/5, lockedAt+l.leaseSpan())
+		h.provisionalUntil = min(h.claimLease.deadline, h.now+h.t()/5, lockedAt+h.leaseSpan())
 	}
-	l.claimLease.deadline = 0
+	h.claimLease.deadline = 0
 }
 
-func (l *leader) claimDeadline() Mono {
-	if len(l.me.row.Slots) == 0 {
+func (h *leaseHolder) claimDeadline() Mono {
+	if len(h.me.row.Slots) == 0 {
 		return Never
 	}
-	c := &l.claimLease
-	if l.members.fullMesh() || l.now >= c.cachedUntil || l.members.changes != c.cachedFor {
-		c.cached, c.cachedUntil, c.cachedFor = l.computeClaimDeadline(), l.now+l.tickEvery(), l.members.changes
+	c := &h.claimLease
+	if h.members.fullMesh() || h.now >= c.cachedUntil || h.members.changes != c.cachedFor {
+		c.cached, c.cachedUntil, c.cachedFor = h.computeClaimDeadline(), h.now+h.tickEvery(), h.members.changes
 	}
 	return c.cached
 }
 
-func (l *leader) computeClaimDeadline() Mono {
-	heard := l.claimLease.heard[:0]
-	for _, p := range l.members.nodes {
-		if p != l.me && l.owners.holdsClaim(p) {
+func (h *leaseHolder) computeClaimDeadline() Mono {
+	heard := h.claimLease.heard[:0]
+	for _, p := range h.members.nodes {
+		if p != h.me && h.owners.holdsClaim(p) {
 			at := p.plainAt
 			// Meeting a node counts as hearing it. A node from the state file must be heard: it may have voters by now.
-			if p.addedAt > l.status.voter.startedAt {
+			if p.addedAt > h.status.voter.startedAt {
 				at = max(at, p.addedAt)
 			}
 			heard = append(heard, at)
 		}
 	}
-	l.claimLease.heard = heard
+	h.claimLease.heard = heard
 	need := (len(heard) + 1) / 2 // for a majority, together with this node
 	if need == 0 {
 		return Never
 	}
 	slices.Sort(heard)
 	if at := heard[len(heard)-need]; at != 0 {
-		return at + l.leaseSpan()
+		return at + h.leaseSpan()
 	}
 	return 0
 }

@@ -23,53 +23,55 @@ const (
 	minSharedWindow = 2 * Second
 )
 
-// departures delays a shutdown, reset or removal until the cluster no longer depends on the departing node. Machine owns it, and
+// exitWaits delays a shutdown, reset or removal until the cluster no longer depends on the departing node. Machine owns it, and
 // carries out each command that is ready.
 //
 // Commands become ready in arrival order, and only the oldest makes progress. Every wait has a deadline. The state is volatile.
-type departures struct {
+type exitWaits struct {
 	*env
-	members  *membership  // read only
-	live     *liveness    // read only
-	chosen   *chosenState // read only
-	data     *localData   // read only
-	leader   *leader      // read only
-	change   *changeState // read only
-	plan     *voterPlanner
-	stepDown *stepDown
-	out      *output
+	members   *membership   // read only
+	live      *liveness     // read only
+	chosen    *chosenState  // read only
+	data      *localData    // read only
+	office    *office       // read only
+	lease     *leaseHolder  // read only
+	inSync    *inSyncKeeper // read only
+	change    *changeState  // read only
+	plan      *voterPlanner
+	departure *departure
+	out       *output
 
-	queue departureQueue
+	queue exitQueue
 }
 
-// departureQueue holds the waiting departures, oldest first.
-type departureQueue []departure
+// exitQueue holds the waiting departures, oldest first.
+type exitQueue []exitWait
 
-type departureStep uint8
+type exitStep uint8
 
 const (
-	handingShard departureStep = iota // AdminLeave: until a replica has taken over
-	settling                          // until the configuration matches the topology
-	confirming                        // AdminForget: the same, after the node was removed
+	handingShard exitStep = iota // AdminLeave: until a replica has taken over
+	settling                     // until the configuration matches the topology
+	confirming                   // AdminForget: the same, after the node was removed
 )
 
-// departure is an AdminLeave, AdminReset or AdminForget that is waiting.
-type departure struct {
+// exitWait is an AdminLeave, AdminReset or AdminForget that is waiting.
+type exitWait struct {
 	cmd     Admin
-	step    departureStep
+	step    exitStep
 	began   Mono
 	until   Mono
 	awaited bus.NodeID // the last replica that was logged as catching up
 }
 
 // add queues a command.
-func (ds *departures) add(a *Admin) {
-	d := departure{cmd: *a, step: settling, began: ds.now, until: ds.now + voteHandoverWindow}
+func (ds *exitWaits) add(a *Admin) {
+	d := exitWait{cmd: *a, step: settling, began: ds.now, until: ds.now + voteHandoverWindow}
 	if a.Kind == AdminLeave {
-		ds.stepDown.stop = stopState{cause: causeStop, handover: a.Handover}
+		ds.departure.stop = stopState{cause: causeStop, handover: a.Handover}
 	}
 	if a.Kind == AdminLeave && a.Handover {
-		d.step, d.until, ds.stepDown.offer.nextAt = handingShard, ds.now+handoverWindow, ds.now+leaveNotice
+		d.step, d.until, ds.departure.offer.nextAt = handingShard, ds.now+handoverWindow, ds.now+leaveNotice
 	}
 	ds.queue = append(ds.queue, d)
 }
@@ -77,14 +79,14 @@ func (ds *departures) add(a *Admin) {
 // mustGiveUpVote reports whether this node is leaving for good, or would leave the other voters without a quorum.
 func (pl *voterPlanner) mustGiveUpVote() bool {
 	remains := func(id bus.NodeID) bool { return id != pl.self && pl.live.responsive(id) }
-	reset := func(d departure) bool { return d.cmd.Kind == AdminReset }
-	return pl.me.leaving() && (!pl.chosen.quorumOf(remains) || slices.ContainsFunc(*pl.departures, reset))
+	reset := func(d exitWait) bool { return d.cmd.Kind == AdminReset }
+	return pl.me.leaving() && (!pl.chosen.quorumOf(remains) || slices.ContainsFunc(*pl.exits, reset))
 }
 
 // stay cancels AdminLeave.
-func (ds *departures) stay() {
-	ds.stepDown.stop = stopState{}
-	ds.queue = slices.DeleteFunc(ds.queue, func(d departure) bool {
+func (ds *exitWaits) stay() {
+	ds.departure.stop = stopState{}
+	ds.queue = slices.DeleteFunc(ds.queue, func(d exitWait) bool {
 		if d.cmd.Kind == AdminLeave {
 			ds.out.reply(d.cmd.Tok, "ERR the shutdown was cancelled")
 		}
@@ -93,7 +95,7 @@ func (ds *departures) stay() {
 }
 
 // ready returns the oldest departure if it has finished waiting, or nil. The caller must carry it out, and call confirm or finish.
-func (ds *departures) ready() *departure {
+func (ds *exitWaits) ready() *exitWait {
 	if len(ds.queue) == 0 || !ds.advance(&ds.queue[0]) {
 		return nil
 	}
@@ -101,21 +103,21 @@ func (ds *departures) ready() *departure {
 }
 
 // confirm makes the oldest departure wait again, for the voter change that follows the removal of a node.
-func (ds *departures) confirm() {
+func (ds *exitWaits) confirm() {
 	ds.queue[0].step, ds.queue[0].until = confirming, ds.now+voteHandoverWindow
 }
 
 // finish replies to the oldest departure and drops it.
-func (ds *departures) finish(refusal string) {
+func (ds *exitWaits) finish(refusal string) {
 	if ds.queue[0].cmd.Kind == AdminLeave {
-		ds.stepDown.stop.cause = causeExit
+		ds.departure.stop.cause = causeExit
 	}
 	ds.out.reply(ds.queue[0].cmd.Tok, refusal)
 	ds.queue = ds.queue[1:]
 }
 
 // advance reports whether d has finished waiting.
-func (ds *departures) advance(d *departure) bool {
+func (ds *exitWaits) advance(d *exitWait) bool {
 	patient := func() bool {
 		return ds.now < d.until && !d.cmd.Grouped && !ds.dormant() && ds.live.quorumResponsive()
 	}
@@ -134,7 +136,7 @@ func (ds *departures) advance(d *departure) bool {
 
 // awaitsSharedState reports whether d must wait for the shared state to move to the new voters. Until it has, changes
 // to it also need a quorum of the former voters.
-func (ds *departures) awaitsSharedState(d *departure) bool {
+func (ds *exitWaits) awaitsSharedState(d *exitWait) bool {
 	pending := ds.data.report.SharedPending
 	if pending == 0 || ds.chosen.voterVer < pending || d.cmd.Grouped || ds.dormant() || !ds.live.quorumResponsive() {
 		return false
@@ -151,31 +153,31 @@ func (ds *departures) awaitsSharedState(d *departure) bool {
 
 // repliesWaitForMe reports whether a primary that keeps serving still requires this
 // leaving node's acknowledgements.
-func (ds *departures) repliesWaitForMe() bool {
+func (ds *exitWaits) repliesWaitForMe() bool {
 	rec := ds.chosen.rec(ds.me.row.Shard)
-	return ds.leader.commitsAwaitSet() && ds.me.leaving() && rec.Has(ds.member()) &&
+	return ds.inSync.commitsAwaitSet() && ds.me.leaving() && rec.Has(ds.member()) &&
 		ds.live.responsive(rec.Primary.ID) && !ds.members.find(rec.Primary.ID).leaving()
 }
 
 // handShard reports whether a handover is running or may still begin. The time in which a replica catches up, at most
 // Admin.CatchUp, does not count against the handover's own limit. Nor does the save that precedes the first request.
-func (ds *departures) handShard(d *departure) bool {
-	stop := &ds.stepDown.stop
-	if ds.leader.inHandover() {
+func (ds *exitWaits) handShard(d *exitWait) bool {
+	stop := &ds.departure.stop
+	if ds.departure.hand.running() {
 		if !stop.asked {
 			stop.asked = true
 			d.until = ds.now + handoverWindow
 		}
 		return true
 	}
-	offered, rec := ds.stepDown.offerHandover(), ds.chosen.myRec()
+	offered, rec := ds.departure.offerHandover(), ds.chosen.myRec()
 	if ds.now-d.began >= d.cmd.CatchUp || !ds.mayHandOver(rec) {
 		return offered
 	}
 	var awaited *peer
 	var reason string
-	for _, p := range ds.stepDown.shardPeers() {
-		if why, passes := ds.stepDown.successorObstacle(p, rec); why == "" {
+	for _, p := range ds.departure.shardPeers() {
+		if why, passes := ds.departure.successorObstacle(p, rec); why == "" {
 			return true
 		} else if passes {
 			awaited, reason = p, why
@@ -193,23 +195,23 @@ func (ds *departures) handShard(d *departure) bool {
 }
 
 // mayHandOver reports whether this node leads its shard, and holds the lease or is requesting it.
-func (ds *departures) mayHandOver(rec *bus.Rec) bool {
-	return ds.leader.leads(rec) && (ds.leader.lease.held || !ds.data.report.Loading && !ds.data.stuck())
+func (ds *exitWaits) mayHandOver(rec *bus.Rec) bool {
+	return ds.office.leads(rec) && (ds.lease.held || !ds.data.report.Loading && !ds.data.stuck())
 }
 
 // explainKeptShard logs for each replica why it has not replaced this stopping primary.
-func (ds *departures) explainKeptShard() {
+func (ds *exitWaits) explainKeptShard() {
 	rec := ds.chosen.myRec()
 	if rec.Primary.ID != ds.self {
 		return
 	}
-	for _, p := range ds.stepDown.shardPeers() {
-		why, passes := ds.stepDown.successorObstacle(p, rec)
+	for _, p := range ds.departure.shardPeers() {
+		why, passes := ds.departure.successorObstacle(p, rec)
 		switch {
 		case why != "" && !passes:
 		case !ds.live.quorumResponsive():
 			why = "no quorum of voters is reachable"
-		case ds.leader.inHandover(), ds.leader.leads(rec) && ds.leader.lease.held:
+		case ds.departure.hand.running(), ds.office.leads(rec) && ds.lease.held:
 			why = cmp.Or(why, "the replica has not taken over in time")
 		default:
 			why = "this primary holds no lease"

@@ -134,7 +134,7 @@ func (m *Machine) standDown(life, inc uint64) {
 		"nodes.conf was restored. Refusing requests until the other process is gone; stop one of the two", life, m.life)
 	m.refuse("older-life", olderReason)
 	m.save("self")
-	m.leader.endHandover("another process uses this node's ID")
+	m.departure.endHandover("another process uses this node's ID")
 	m.prop.newVersion()
 	m.change.request.answer(&m.output, "ERR "+olderReason)
 	m.form.request.answer(&m.output, "ERR "+olderReason)
@@ -248,7 +248,7 @@ func (m *Machine) disown(inc uint64) {
 	m.probation.proven = false
 	m.voter.resign(unknownVersion)
 	m.listeningSince = m.now
-	m.leader.clear(m.leader.fence)
+	m.leader.clear(m.office.fence)
 	m.leader.votersChanged()
 	m.change.clear()
 	m.prop.clear()

@@ -23,7 +23,13 @@
 //	voter            voter.go       promises, accepted values and granted leases
 //	reporter         report.go      answers to surveys
 //	surveyor         survey.go      the reports by which a candidate chooses a copy (choice.go)
-//	leader           lead.go        elections, the lease, the in-sync set and handovers of this node's shard
+//	office           office.go      whether this node leads its shard
+//	leaseHolder      lease.go       a primary's grants and their expiry
+//	recordProposer   proposal.go    the record that this node asks the voters to accept
+//	candidate        candidate.go   this node's rounds of election, and the operator's orders
+//	inSyncKeeper     insync.go      the changes of the in-sync set
+//	departure        stepdown.go    the write pause, the handover and the end of the lease, when a primary must leave
+//	leader           lead.go        the transitions between candidate, primary and replica
 //	slotProposer     slotmap.go     this node's proposals for the slot map
 //	slotAssigner     assign.go      the slots that DELSLOTS has put aside for ADDSLOTS
 //	redirector       giving.go      ASK and TRYAGAIN for the slots that are leaving this node's shard
@@ -31,8 +37,7 @@
 //	voterPlanner     policy.go      the voter configuration that the topology calls for
 //	changer          change.go      changes of the voter configuration
 //	recovery         era.go         the records of the reachable nodes, before an operator replaces a lost quorum
-//	stepDown         stepdown.go    the write pause and the end of the lease, when a primary must leave
-//	departures       leave.go       the waits before a shutdown, reset or removal
+//	exitWaits        leave.go       the waits before a shutdown, reset or removal
 //
 // Machine itself runs the protocols that span components: joining and gossip (table.go, gossip.go), duplicate
 // processes (life.go, probation.go), slot claims before there are voters (claims.go), recovery from a lost quorum
@@ -41,7 +46,7 @@
 // # Jobs
 //
 //	grant or hold a lease            grant.go, leases.go, lease.go
-//	elect a primary                  election.go, failover.go, ranking.go, choice.go, judge.go, wait.go; unmarked.go for old files
+//	elect a primary                  candidacy.go, election.go, failover.go, ranking.go, choice.go, judge.go, wait.go; unmarked.go for old files
 //	keep the in-sync set             insync.go, lag.go, lateness.go, roundtrips.go
 //	leave a shard                    stepdown.go (the rule), successor.go (fit replicas), manual.go (the handover), leave.go (the waits)
 //	take a shard back by a restore   restore.go, intact.go
@@ -96,18 +101,25 @@ type Machine struct {
 	copies   copyJudge
 	voter    voter
 	reporter reporter
-	leader   leader
+
+	status    nodeStatus
+	office    office
+	lease     leaseHolder
+	proposer  recordProposer
+	candidate candidate
+	inSync    inSyncKeeper
+	departure departure
+	leader    leader
 
 	prop      slotProposer
 	assigner  slotAssigner
 	redirects redirector
 
-	form       former
-	plan       voterPlanner
-	change     changer
-	recovery   recovery
-	stepDown   stepDown
-	departures departures
+	form     former
+	plan     voterPlanner
+	change   changer
+	recovery recovery
+	exits    exitWaits
 
 	// Joining and gossip.
 	meets      []meet
@@ -300,7 +312,7 @@ func (m *Machine) Step(now Mono, in Input) Effects {
 		m.savedTok = max(m.savedTok, in.Tok)
 		m.saves.persisted(in.Tok)
 		m.change.endLeases()
-		m.leader.askOnceSaved()
+		m.departure.askOnceSaved()
 	case InPing:
 		if p := m.members.find(in.From); p != nil && p.pinging && m.now-p.sentAt >= m.tickEvery() {
 			m.ping(p)
@@ -325,7 +337,7 @@ func (m *Machine) reconfig(c Config) {
 	if m.t() < old.NodeTimeout {
 		m.wokenAt, m.tickAt = m.now, m.now
 		m.voter.timeoutLowered()
-		m.leader.timeoutLowered()
+		m.lease.timeoutLowered()
 	}
 	m.voter.boundLeases()
 	if old.Strict != c.Strict {
@@ -358,7 +370,7 @@ func (m *Machine) settle() {
 			continue
 		}
 		m.recoveryStep()
-		m.departureStep()
+		m.exitStep()
 		if m.dormant() {
 			break
 		}
@@ -402,13 +414,13 @@ func (m *Machine) tick() {
 		m.tickOlder()
 		m.tickSearch()
 		m.prop.tick()
-		m.leader.expireOrder()
+		m.candidate.expireOrder()
 		return
 	}
 	m.pauseTimeouts()
 	m.voter.boundLeases()
 	m.live.excuseUnleasedPrimary()
-	m.leader.survey.tick()
+	m.candidate.survey.tick()
 	m.tickMeets()
 	if m.members.expireBans() {
 		m.saveSoon("self")
@@ -424,12 +436,12 @@ func (m *Machine) tick() {
 	m.tickForgotten()
 	m.tickRejoin()
 	m.tickSearch()
-	m.pingAll(m.stepDown.tick())
+	m.pingAll(m.departure.tick())
 	m.change.tick()
-	m.leader.tickHandover()
+	m.departure.tickHandover()
 	m.tickOrphans()
 	m.tickForming()
-	m.leader.expireOrder()
+	m.candidate.expireOrder()
 	if m.viewStale && m.now-m.viewAt >= max(Second, Mono(len(m.members.nodes))*10*Millisecond) {
 		m.viewDirty = true
 	}
@@ -509,7 +521,7 @@ func (m *Machine) dispatch(p *peer, msg *bus.Msg) {
 			m.reporter.onSurvey(p.row.ID, *b.Survey, m.stat())
 		}
 		if b.Report != nil {
-			m.leader.survey.onReport(&msg.Header, b.Stat, b.Report)
+			m.candidate.survey.onReport(&msg.Header, b.Stat, b.Report)
 		}
 	case *bus.Buckets:
 		m.onBuckets(p, b)
@@ -570,7 +582,7 @@ func (m *Machine) sameVersion(msg *bus.Msg) bool {
 
 func (m *Machine) onLocal(l *Local) {
 	old := m.data.report
-	m.data.update(*l, m.leader.lease.held)
+	m.data.update(*l, m.lease.held)
 	if l.Damaged && !old.Damaged {
 		m.forfeit("the local copy is damaged")
 	}
@@ -581,14 +593,14 @@ func (m *Machine) onLocal(l *Local) {
 	m.me.stat = m.stat()
 	m.me.statAt = m.now
 	if old.Starting && !l.Starting {
-		m.leader.renewNow()
+		m.lease.renewNow()
 		m.follow(func(*bus.Row) {}) // announces the loaded position and refutes a FAIL
 	} else if (was.Flags^m.me.stat.Flags)&bus.StatStuck != 0 && !l.Starting {
 		m.stuckChanged()
 	}
 	if was.ReplID != m.me.stat.ReplID || was.Marker != m.me.stat.Marker || was.Cache != m.me.stat.Cache || was.Needed != m.me.stat.Needed ||
 		(was.Flags^m.me.stat.Flags)&bus.StatEmpty != 0 {
-		m.leader.renewNow() // the voters measure my replicas by what my lease says
+		m.lease.renewNow() // the voters measure my replicas by what my lease says
 	}
 	if was.Flags != m.me.stat.Flags || was.ReplID != m.me.stat.ReplID {
 		if p := m.members.find(m.myPrimary()); p != nil && p != m.me {
@@ -606,21 +618,21 @@ func (m *Machine) onLocal(l *Local) {
 		m.viewDirty, m.news.pushNow = true, m.news.pushNow || m.isReplica()
 	}
 	if old.InSync != l.InSync || old.Caught != l.Caught || old.Late != l.Late {
-		m.leader.checkSetNow()
+		m.inSync.checkSetNow()
 	}
 	m.reporter.sampled(m.me.stat)
-	m.leader.advanceHandover()
+	m.departure.advanceHandover()
 }
 
 // stat describes this node to others.
-func (m *Machine) stat() bus.Stat { return m.leader.stat() }
+func (m *Machine) stat() bus.Stat { return m.status.stat() }
 
 // finish turns what changed into Effects.
 func (m *Machine) finish() Effects {
 	m.countSave()
 	m.effects.Save = m.takeSave()
-	m.leader.publishRequired()
-	m.stepDown.publishPause()
+	m.inSync.publishRequired()
+	m.departure.publishPause()
 	if m.peersDirt {
 		m.peersDirt = false
 		m.effects.Peers = m.peerList()
@@ -629,7 +641,7 @@ func (m *Machine) finish() Effects {
 	if m.viewDirty {
 		m.publish()
 	}
-	m.effects.Lease, m.effects.Tenure = m.leader.deadline(), m.currentTenure()
+	m.effects.Lease, m.effects.Tenure = m.lease.deadline(), m.currentTenure()
 	m.trackSave()
 	sort.SliceStable(m.effects.Send, func(i, j int) bool { return m.effects.Send[i].To.Less(m.effects.Send[j].To) })
 	m.effects.Wake = m.wake()

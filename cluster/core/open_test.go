@@ -102,7 +102,7 @@ func TestNothingOpensDuringAHandover(t *testing.T) {
 	n.run(Second)
 	from, heir, to := n.nodes[0], n.nodes[3], n.nodes[1]
 	heir.ok(Admin{Kind: AdminFailover})
-	n.until(Second, "asked", func() bool { return from.m.leader.hand.role == handPrimary })
+	n.until(Second, "asked", func() bool { return from.m.departure.hand.role == handPrimary })
 	require.Contains(t, from.admin(Admin{Kind: AdminSetSlotMigrating, Slot: 7, Node: to.id.String()}).Err, "TRYAGAIN")
 	n.until(5*Second, "handed over", func() bool { return n.server(7) == heir })
 	heir.ok(Admin{Kind: AdminSetSlotMigrating, Slot: 7, Node: to.id.String()})

@@ -109,7 +109,7 @@ func (o *output) queued() Mono { return o.saves.lag(o.now) }
 func (o *output) durable(tok uint64) bool { return !o.cfg.AsyncSaves || tok <= o.savedTok }
 
 // seeEpoch raises the highest epoch seen. The save need not be synced, because the safety of this node's own elections
-// rests on leaderState.fence, which is.
+// rests on office.fence, which is.
 func (o *output) seeEpoch(epoch uint64) {
 	if epoch > o.epoch {
 		o.epoch, o.viewStale = epoch, true

@@ -115,7 +115,7 @@ func (m *Machine) Records() (out []topology.Record) {
 	for i := range m.recs {
 		keys = append(keys, "rec."+m.recs[i].Shard.String())
 	}
-	if m.leader.proposal.rec != nil {
+	if m.proposer.rec != nil {
 		keys = append(keys, "pend")
 	}
 	keys = append(keys, "voter")
@@ -177,7 +177,7 @@ func (m *Machine) encode(key string) string {
 		}
 		return fmt.Sprintf("id=%s cluster=%s boot=%d inc=%d epoch=%d fence=%d newer=%d newerinc=%d open=%s forgotten=%s "+
 			"saves=%d site=%d lease=%d foreign=%d foreignid=%s bans=%s row=%s", m.self, m.cluster, m.boot, m.inc,
-			m.epoch, m.leader.durableFence(), m.newer.life, m.newer.inc, strings.Join(open, ","), strings.Join(forgotten, ","),
+			m.epoch, m.candidate.durableFence(), m.newer.life, m.newer.inc, strings.Join(open, ","), strings.Join(forgotten, ","),
 			m.saves.count, m.probation.site, m.voter.grants.longest, b2i(m.data.foreign.held), m.data.foreign.history, strings.Join(bans, ","),
 			m.pack(&bus.Table{Rows: []bus.Row{row}}))
 	case "node":
@@ -197,7 +197,7 @@ func (m *Machine) encode(key string) string {
 			return m.pack(&bus.Table{Recs: []bus.Rec{*r}})
 		}
 	case "pend":
-		if r := m.leader.proposal.rec; r != nil && r.Seq > 0 {
+		if r := m.proposer.rec; r != nil && r.Seq > 0 {
 			return m.pack(&bus.Accept{Rec: *r})
 		}
 	case "voter":
@@ -329,7 +329,7 @@ func (m *Machine) restoreRecord(r topology.Record) {
 	case "self":
 		f := fields(r.Value)
 		num := func(k string) uint64 { n, _ := strconv.ParseUint(f[k], 10, 64); return n }
-		m.boot, m.inc, m.epoch, m.leader.fence = num("boot"), num("inc"), max(m.epoch, num("epoch")), num("fence")
+		m.boot, m.inc, m.epoch, m.office.fence = num("boot"), num("inc"), max(m.epoch, num("epoch")), num("fence")
 		m.newer.life, m.newer.inc = num("newer"), num("newerinc")
 		m.probation.site, m.voter.grants.longest, m.data.foreign.held = num("site"), Mono(num("lease")), num("foreign") != 0
 		m.saves.count, m.saves.atBoot = num("saves"), num("saves")
@@ -414,7 +414,7 @@ func (m *Machine) restoreBody(body bus.Body) {
 			m.voter.slots = b.Slots
 		}
 	case *bus.Accept:
-		m.leader.proposal.rec = &b.Rec
+		m.proposer.rec = &b.Rec
 	case *bus.Form:
 		m.form.restore(b)
 	}

@@ -20,12 +20,12 @@ const absentVoteTimeouts = 10
 // It sends and saves nothing. Its only state is a cache, which it rebuilds when slotOwners changes or after invalidate.
 type voterPlanner struct {
 	*env
-	members    *membership  // read only
-	live       *liveness    // read only
-	chosen     *chosenState // read only
-	owners     *slotOwners
-	voter      *voterState     // read only
-	departures *departureQueue // read only
+	members *membership  // read only
+	live    *liveness    // read only
+	chosen  *chosenState // read only
+	owners  *slotOwners
+	voter   *voterState // read only
+	exits   *exitQueue  // read only
 
 	cache voterPlan
 }

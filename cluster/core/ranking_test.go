@@ -27,15 +27,15 @@ func TestReplicaIsNotAheadOfTheProcessThatFeedsIt(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			n := newNet(t, 6, 2*Second)
 			n.create(3, 1)
-			m, marker := n.nodes[3].m, n.nodes[0].m.leader.marker()
+			m, marker := n.nodes[3].m, n.nodes[0].m.office.marker()
 			primary := m.members.find(n.nodes[0].id)
 			primary.stat.Marker, primary.stat.Offset = marker, 90
 			own := &m.data.report
 			own.Marker, own.Offset = bus.ShardMarker{Shard: m.shard(), Marker: marker}, 100
 			c.change(shard{primary, &own.Marker.Marker})
 
-			m.leader.survey.ask()
-			ranked := m.leader.survey.rank(m.myRec(), 0).find(primary.row.ID)
+			m.candidate.survey.ask()
+			ranked := m.candidate.survey.rank(m.myRec(), 0).find(primary.row.ID)
 			require.Equal(t, c.want, ranked.position.Offset)
 		})
 	}

@@ -58,7 +58,7 @@ func (m *Machine) restoreStep() {
 	}
 	rec := m.rec(m.me.row.Shard)
 	switch path := m.copies.restorePathOver(rec); {
-	case rec.IsZero() || m.leader.leads(rec):
+	case rec.IsZero() || m.office.leads(rec):
 	case m.data.report.Damaged:
 		m.event(EvRestore, m.self, rec.Epoch, "the data files are damaged; not treating them as a restore")
 	case m.data.report.Empty:
@@ -69,12 +69,12 @@ func (m *Machine) restoreStep() {
 		m.event(EvRestore, rec.Primary.ID, rec.Epoch, "the replaced data files are not served, because this primary may have accepted writes "+
 			"since the shutdown. To restore the shard, stop its replicas, then its primary, and replace the primary's files")
 	default:
-		if path == restoreByHandover && !m.leader.inHandover() && m.now >= m.stepDown.offer.nextAt && !m.me.leaving() {
-			m.stepDown.offer.nextAt = m.now + m.retryEvery()
-			m.leader.requestHandover(rec.Primary.ID)
+		if path == restoreByHandover && !m.departure.hand.running() && m.now >= m.departure.offer.nextAt && !m.me.leaving() {
+			m.departure.offer.nextAt = m.now + m.retryEvery()
+			m.departure.requestHandover(rec.Primary.ID)
 		}
 		return
 	}
-	m.leader.abortHandover("the restore has ended")
+	m.departure.abortHandover("the restore has ended")
 	m.data.restoredFrom, m.roleDirt = 0, true
 }

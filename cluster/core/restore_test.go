@@ -12,7 +12,7 @@ func (x *tnode) stopWithHandover() (led uint64, successor *tnode) {
 	x.ok(Admin{Kind: AdminLeave, Handover: true})
 	x.crash()
 	successor = x.n.server(0)
-	successor.local.Unchanged = successor.m.leader.election.unchanged
+	successor.local.Unchanged = successor.m.candidate.election.unchanged
 	x.n.run(Second)
 	return led, successor
 }

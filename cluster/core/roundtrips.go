@@ -81,57 +81,55 @@ func (r *roundTrips) timedOutSince(since, now, ackTimeout Mono) bool {
 }
 
 // roundTripMargin is at most 100 ms by default, which is half of TCP's shortest retransmission timeout.
-func (l *leader) roundTripMargin() Mono { return l.ackTimeout() / 5 }
+func (e *env) roundTripMargin() Mono { return e.ackTimeout() / 5 }
 
 // probeVoters sends extra lease requests while a commit is slow, so that the evidence is ready when the replica becomes late.
 // Each waits for the previous answer, because a following packet would trigger a fast retransmission and hide a loss.
-func (l *leader) probeVoters(rec *bus.Rec) {
-	s := &l.inSync
-	if !l.data.report.SlowCommit || l.cfg.AckTimeout > 0 || !l.lease.held || l.withholdsRenewal(rec) {
-		s.probeAt = 0
+func (k *inSyncKeeper) probeVoters(rec *bus.Rec) {
+	if !k.data.report.SlowCommit || k.cfg.AckTimeout > 0 || !k.lease.held || k.lease.withholdsRenewal(rec) {
+		k.probeAt = 0
 		return
 	}
-	if l.now < s.probeAt {
+	if k.now < k.probeAt {
 		return
 	}
-	s.probeAt = l.now + max(l.roundTripMargin()/5, Millisecond)
-	req := l.leaseRequest(rec)
-	for _, v := range l.chosen.voters {
-		if r := l.roundTripsTo(v); v != l.self && (r.pendingSince == 0 || l.now-r.sentAt >= l.retryEvery()) {
-			l.requestLease(v, req)
+	k.probeAt = k.now + max(k.roundTripMargin()/5, Millisecond)
+	req := k.lease.leaseRequest(rec)
+	for _, v := range k.chosen.voters {
+		if r := k.lease.roundTripsTo(v); v != k.self && (r.pendingSince == 0 || k.now-r.sentAt >= k.retryEvery()) {
+			k.lease.requestLease(v, req)
 		}
 	}
 }
 
-func (l *leader) roundTripsTo(voter bus.NodeID) *roundTrips {
-	s := &l.inSync
-	if s.roundTrips == nil {
-		s.roundTrips = map[bus.NodeID]*roundTrips{}
+func (h *leaseHolder) roundTripsTo(voter bus.NodeID) *roundTrips {
+	if h.roundTrips == nil {
+		h.roundTrips = map[bus.NodeID]*roundTrips{}
 	}
-	if s.roundTrips[voter] == nil {
-		s.roundTrips[voter] = &roundTrips{}
+	if h.roundTrips[voter] == nil {
+		h.roundTrips[voter] = &roundTrips{}
 	}
-	return s.roundTrips[voter]
+	return h.roundTrips[voter]
 }
 
 // abandonRoundTrips follows a change of the voters, who do not answer the requests of another version.
-func (l *leader) abandonRoundTrips() {
-	for id, r := range l.inSync.roundTrips {
+func (h *leaseHolder) abandonRoundTrips() {
+	for id, r := range h.roundTrips {
 		r.pendingSince = 0
-		if !slices.Contains(l.chosen.voters, id) {
-			delete(l.inSync.roundTrips, id)
+		if !slices.Contains(h.chosen.voters, id) {
+			delete(h.roundTrips, id)
 		}
 	}
 }
 
 // suspectedLinks returns the voters whose links are unreliable, if this primary's own network may be why a replica is late. Only a
 // third voter can show that.
-func (l *leader) suspectedLinks(replica bus.NodeID) []bus.NodeID {
+func (k *inSyncKeeper) suspectedLinks(replica bus.NodeID) []bus.NodeID {
 	reliable := func(id bus.NodeID) bool {
-		return id == l.self || l.roundTripsTo(id).reliable(l.now, l.roundTripMargin())
+		return id == k.self || k.lease.roundTripsTo(id).reliable(k.now, k.roundTripMargin())
 	}
-	if l.chosen.quorumOf(reliable) {
+	if k.chosen.quorumOf(reliable) {
 		return nil
 	}
-	return slices.DeleteFunc(without(l.chosen.voters, replica), reliable)
+	return slices.DeleteFunc(without(k.chosen.voters, replica), reliable)
 }

@@ -129,7 +129,7 @@ func (c checkpoint) headerFor(msg *bus.Msg) bus.Header {
 func (m *Machine) currentTenure() uint64 {
 	now := tenure{
 		self: m.member(), shard: m.me.row.Shard, era: Era(m.voterVer), slotsLost: m.slotsLost,
-		leading:  m.formed() && !m.dormant() && m.leader.leads(m.rec(m.me.row.Shard)) && !m.leader.lease.released,
+		leading:  m.formed() && !m.dormant() && m.office.leads(m.rec(m.me.row.Shard)) && !m.lease.released,
 		mapKnown: m.slots.ver >= m.prop.required,
 	}
 	if now != m.tenure {
@@ -153,7 +153,7 @@ func (m *Machine) pauseTimeouts() {
 	default:
 		return
 	}
-	for _, timer := range []*round.Timer[Mono]{&m.leader.election.timer, &m.change.timer, &m.prop.timer, &m.form.timer} {
+	for _, timer := range []*round.Timer[Mono]{&m.candidate.election.timer, &m.change.timer, &m.prop.timer, &m.form.timer} {
 		timer.Exclude(m.now, elapsed)
 	}
 	m.voter.excludeWait(elapsed)

@@ -282,12 +282,13 @@ const (
 // proposer proposes version v+1 only after v is chosen.
 type slotProposer struct {
 	*env
-	members *membership  // read only
-	live    *liveness    // read only
-	chosen  *chosenState // read only
-	voter   *voter       // read only, except for slotMapResolved
-	leader  *leader      // read only; slots leave the shard only under its lease
-	out     *output
+	members   *membership  // read only
+	live      *liveness    // read only
+	chosen    *chosenState // read only
+	voter     *voter       // read only, except for slotMapResolved
+	lease     *leaseHolder // read only; slots leave the shard only under its lease
+	departure *departure   // read only
+	out       *output
 
 	proposerState
 }
@@ -763,7 +764,7 @@ func (m *Machine) learnSlots(next slotMap) {
 // firstSlots has this node ask for its shard's first record when the shard has none and owns slots, or is importing some.
 func (m *Machine) firstSlots() {
 	if m.ownsSlots(m.shard()) || m.marks.importing() {
-		m.leader.needFirstRecord()
+		m.candidate.needFirstRecord()
 	}
 }
 

@@ -27,20 +27,26 @@ const (
 	causeHungSave                        // a save of the state file hangs, so the node cannot act on changes of the cluster
 )
 
-// stepDown applies the rule on a primary, and publishes the write pause. Machine owns it. The state is volatile.
-type stepDown struct {
+// departure applies the rule on a primary, publishes the write pause, and runs both sides of a handover. The state is volatile.
+type departure struct {
 	*env
-	members *membership  // read only
-	live    *liveness    // read only
-	chosen  *chosenState // read only
-	data    *localData   // read only
-	copies  *copyJudge   // read only
-	leader  *leader      // read only
-	out     *output
+	members   *membership     // read only
+	live      *liveness       // read only
+	chosen    *chosenState    // read only
+	data      *localData      // read only
+	copies    *copyJudge      // read only
+	marks     *migrationMarks // a handover carries them
+	office    *office
+	lease     *leaseHolder
+	proposer  *recordProposer // read only
+	candidate *candidate
+	inSync    *inSyncKeeper
+	out       *output
 
 	stop  stopState
 	offer offer // restoreStep also paces its handover requests by nextAt
 	pause writePause
+	hand  handover
 }
 
 // stopState follows a shutdown. It is zero unless one is in progress.
@@ -86,12 +92,12 @@ func (p *writePause) begin(now Mono, successor bus.NodeID) {
 func (p *writePause) end() { p.tok, p.drained, p.yieldedAt = 0, false, 0 }
 
 // mustLeave returns why this node must leave its shard, if it is the primary.
-func (s *stepDown) mustLeave() leaveCause {
-	cause := s.stop.cause
-	if s.data.report.CannotPersist {
+func (d *departure) mustLeave() leaveCause {
+	cause := d.stop.cause
+	if d.data.report.CannotPersist {
 		cause |= causeFullDisk
 	}
-	if s.rules.saveHangs(s.out.saves.lag(s.now), s.t(), s.stop.cause != 0) {
+	if d.rules.saveHangs(d.out.saves.lag(d.now), d.t(), d.stop.cause != 0) {
 		cause |= causeHungSave
 	}
 	return cause
@@ -99,102 +105,102 @@ func (s *stepDown) mustLeave() leaveCause {
 
 // tick offers the shard for as long as this primary must leave, so that a replica that recovers takes over even during the final save.
 // It returns the replicas whose offsets the pause is waiting for.
-func (s *stepDown) tick() (awaited []*peer) {
-	cause := s.mustLeave()
-	offers := cause&causeFullDisk != 0 || cause&causeExit != 0 && s.stop.handover && s.me.exit() == nil
-	if offers && !s.leader.inHandover() {
-		s.offerHandover()
+func (d *departure) tick() (awaited []*peer) {
+	cause := d.mustLeave()
+	offers := cause&causeFullDisk != 0 || cause&causeExit != 0 && d.stop.handover && d.me.exit() == nil
+	if offers && !d.hand.running() {
+		d.offerHandover()
 	}
-	if s.pause.drained && !s.pause.yielded() {
-		return s.fitReplicas()
+	if d.pause.drained && !d.pause.yielded() {
+		return d.fitReplicas()
 	}
 	return nil
 }
 
 // step starts and ends the pause, and decides whether the primary renews its lease. It runs before each renewal.
-func (s *stepDown) step() {
-	p, cause := &s.pause, s.mustLeave()
-	if !s.leader.leading || cause == 0 {
+func (d *departure) step() {
+	p, cause := &d.pause, d.mustLeave()
+	if !d.office.leading || cause == 0 {
 		p.end()
 		return
 	}
-	if p.tok != 0 && !p.drained && p.inForce(&s.data.report) {
-		p.drained, p.history, p.lastWrite = true, s.data.report.ReplID, s.data.report.Floor
+	if p.tok != 0 && !p.drained && p.inForce(&d.data.report) {
+		p.drained, p.history, p.lastWrite = true, d.data.report.ReplID, d.data.report.Floor
 	}
-	candidates := s.electableReplicas(cause)
-	complete := slices.IndexFunc(candidates, s.hasLastWrite)
-	untilExit := s.stop.asked || cause&causeExit != 0
+	candidates := d.electableReplicas(cause)
+	complete := slices.IndexFunc(candidates, d.hasLastWrite)
+	untilExit := d.stop.asked || cause&causeExit != 0
 	switch {
 	case p.tok == 0:
 	case complete >= 0:
-		s.yield(candidates[complete])
+		d.yield(candidates[complete])
 	case p.yielded():
-		s.out.event(EvHandover, p.successor, s.epoch, "renewing the lease again, because no replica can take over")
+		d.out.event(EvHandover, p.successor, d.epoch, "renewing the lease again, because no replica can take over")
 		p.end()
 	case untilExit:
 	case cause&causeHungSave == 0:
 		p.end()
-	case s.now-p.began >= s.cfg.HandoverTimeout:
-		s.out.event(EvHandover, p.successor, s.epoch, "resuming writes, because no replica has received the last one in time")
+	case d.now-p.began >= d.cfg.HandoverTimeout:
+		d.out.event(EvHandover, p.successor, d.epoch, "resuming writes, because no replica has received the last one in time")
 		p.end()
-		p.retryAt = s.now + s.cfg.HandoverTimeout
+		p.retryAt = d.now + d.cfg.HandoverTimeout
 	}
 	if p.tok != 0 {
 		return
 	}
-	worthPausing := func(q *peer) bool { return untilExit || s.nearlyCaughtUp(q) }
+	worthPausing := func(q *peer) bool { return untilExit || d.nearlyCaughtUp(q) }
 	if i := slices.IndexFunc(candidates, worthPausing); i >= 0 {
-		p.begin(s.now, candidates[i].row.ID)
-	} else if s.stop.asked {
-		p.begin(s.now, s.leader.hand.peer)
+		p.begin(d.now, candidates[i].row.ID)
+	} else if d.stop.asked {
+		p.begin(d.now, d.hand.peer)
 	}
 }
 
 // electableReplicas lists the fit replicas if the primary cannot rely on a handover, and the other voters can hold an election.
-func (s *stepDown) electableReplicas(cause leaveCause) []*peer {
+func (d *departure) electableReplicas(cause leaveCause) []*peer {
 	works := func(id bus.NodeID) bool {
-		return id != s.self && s.live.responsive(id) && s.members.find(id).stat.Flags&bus.StatSlowDisk == 0
+		return id != d.self && d.live.responsive(id) && d.members.find(id).stat.Flags&bus.StatSlowDisk == 0
 	}
-	if cause&(causeExit|causeHungSave) == 0 || !s.chosen.quorumOf(works) {
+	if cause&(causeExit|causeHungSave) == 0 || !d.chosen.quorumOf(works) {
 		return nil
 	}
-	return s.fitReplicas()
+	return d.fitReplicas()
 }
 
 // hasLastWrite reports whether writes are paused, and the replica q has every acknowledged one.
-func (s *stepDown) hasLastWrite(q *peer) bool {
-	return s.pause.drained && s.pause.heldBy(s.copies.copyOf(q))
+func (d *departure) hasLastWrite(q *peer) bool {
+	return d.pause.drained && d.pause.heldBy(d.copies.copyOf(q))
 }
 
 // nearlyCaughtUp reports whether a pause for the replica q is likely to be short. A replica that has not even reached the end of the
 // previous pause is not receiving the stream.
-func (s *stepDown) nearlyCaughtUp(q *peer) bool {
-	p := &s.pause
-	receiving := p.history != s.data.report.ReplID || p.heldBy(s.copies.copyOf(q))
-	return s.now >= p.retryAt && receiving && !s.leader.inSync.joinLag.exceededBy(q)
+func (d *departure) nearlyCaughtUp(q *peer) bool {
+	p := &d.pause
+	receiving := p.history != d.data.report.ReplID || p.heldBy(d.copies.copyOf(q))
+	return d.now >= p.retryAt && receiving && !d.inSync.joinLag.exceededBy(q)
 }
 
-func (s *stepDown) yield(successor *peer) {
-	if !s.pause.yielded() {
-		s.pause.yieldedAt, s.pause.successor = s.now, successor.row.ID
-		s.out.event(EvHandover, successor.row.ID, s.epoch, "letting the lease expire, because the replica has the last write, at offset %d", s.pause.lastWrite)
+func (d *departure) yield(successor *peer) {
+	if !d.pause.yielded() {
+		d.pause.yieldedAt, d.pause.successor = d.now, successor.row.ID
+		d.out.event(EvHandover, successor.row.ID, d.epoch, "letting the lease expire, because the replica has the last write, at offset %d", d.pause.lastWrite)
 	}
 }
 
 // publishPause tells the data side whether to hold writes, if that has changed. The pause of a primary that has yielded ends when
 // no grant can still be running, so that the waiting clients get an error instead of waiting for the disk.
-func (s *stepDown) publishPause() {
-	p, hand := &s.pause, &s.leader.hand
+func (d *departure) publishPause() {
+	p, hand := &d.pause, &d.hand
 	var next Pause
-	switch expired := p.yielded() && s.now-p.yieldedAt >= s.t() && !s.leader.lease.held; {
+	switch expired := p.yielded() && d.now-p.yieldedAt >= d.t() && !d.lease.held; {
 	case p.tok != 0 && !expired:
 		next = Pause{Tok: p.tok, Urgent: true}
 	case hand.role == handPrimary:
 		next.Tok = hand.tok
 	default: // after a handover, the waiting clients must see the successor first
-		next.Urgent = s.chosen.formed() && s.leader.leads(s.chosen.myRec()) || s.mustLeave()&causeHungSave != 0
+		next.Urgent = d.chosen.formed() && d.office.leads(d.chosen.myRec()) || d.mustLeave()&causeHungSave != 0
 	}
 	if next.Tok != p.published {
-		p.published, s.out.effects.Pause = next.Tok, &next
+		p.published, d.out.effects.Pause = next.Tok, &next
 	}
 }

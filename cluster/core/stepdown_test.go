@@ -45,12 +45,12 @@ func TestChangeOfTheInSyncSetRenewsNoYieldedLease(t *testing.T) {
 	n.run(2 * Second)
 	primary := n.nodes[0]
 	primary.ok(Admin{Kind: AdminLeave})
-	n.until(Second, "yielded", primary.m.stepDown.pause.yielded)
+	n.until(Second, "yielded", primary.m.departure.pause.yielded)
 	n.run(500 * Millisecond)
-	expiry, seq := primary.m.leader.lease.expires, primary.m.myRec().Seq
+	expiry, seq := primary.m.lease.expires, primary.m.myRec().Seq
 	n.nodes[1].ok(Admin{Kind: AdminForget, Node: n.nodes[6].id.String()})
 	n.until(500*Millisecond, "the set has changed", func() bool { return primary.m.myRec().Seq > seq })
-	require.Equal(t, expiry, primary.m.leader.lease.expires)
+	require.Equal(t, expiry, primary.m.lease.expires)
 }
 
 func TestStopAcceptsWritesWhileItWaitsForAFullSync(t *testing.T) {
@@ -70,10 +70,10 @@ func TestStopAcceptsWritesWhileItWaitsForAFullSync(t *testing.T) {
 func TestYieldedPrimaryStaysPausedForAWholeLease(t *testing.T) {
 	n, primary, _ := sixWithData(t)
 	primary.ok(Admin{Kind: AdminLeave})
-	n.until(Second, "yielded", primary.m.stepDown.pause.yielded)
+	n.until(Second, "yielded", primary.m.departure.pause.yielded)
 	refusal := primary.admin(Admin{Kind: AdminSetSlotMigrating, Slot: 1, Node: n.nodes[1].id.String()}).Err
 	require.Contains(t, refusal, "TRYAGAIN", "the paused stream could not carry the mark")
-	yieldedAt := primary.m.stepDown.pause.yieldedAt
+	yieldedAt := primary.m.departure.pause.yieldedAt
 	n.until(3*Second, "resumed", func() bool { return primary.pause == 0 })
 	require.GreaterOrEqual(t, primary.m.now-yieldedAt, n.cfg.NodeTimeout)
 	require.False(t, primary.serves())
@@ -83,7 +83,7 @@ func TestYieldedPrimaryStaysPausedForAWholeLease(t *testing.T) {
 func TestPrimaryYieldsOnlyAfterItsWritesHaveDrained(t *testing.T) {
 	n, primary, _ := sixWithData(t)
 	primary.ok(Admin{Kind: AdminLeave})
-	n.until(Second, "yielded", primary.m.stepDown.pause.yielded)
+	n.until(Second, "yielded", primary.m.departure.pause.yielded)
 	primary.ok(Admin{Kind: AdminStay})
 	n.run(Second)
 	n.check = func(*tnode) { primary.pause = 0 }

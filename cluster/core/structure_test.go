@@ -40,7 +40,8 @@ func TestComponentsCannotReachTheMachine(t *testing.T) {
 	require.True(t, seen[reflect.TypeFor[shardRegister]()], "the walk reaches the components' state")
 	for _, typ := range []reflect.Type{
 		reflect.TypeFor[slotProposer](), reflect.TypeFor[slotAssigner](), reflect.TypeFor[redirector](), reflect.TypeFor[former](),
-		reflect.TypeFor[voterPlanner](), reflect.TypeFor[changer](), reflect.TypeFor[departures](),
+		reflect.TypeFor[voterPlanner](), reflect.TypeFor[changer](), reflect.TypeFor[exitWaits](),
+		reflect.TypeFor[liveness](), reflect.TypeFor[leaseHolder](), reflect.TypeFor[candidate](), reflect.TypeFor[inSyncKeeper](), reflect.TypeFor[departure](),
 	} {
 		require.True(t, seen[typ], "the walk reaches %s", typ)
 	}

@@ -16,18 +16,18 @@ type offer struct {
 }
 
 // shardPeers lists the other nodes of this node's shard.
-func (s *stepDown) shardPeers() []*peer {
-	return slices.DeleteFunc(slices.Clone(s.members.nodes), func(p *peer) bool { return p == s.me || p.row.Shard != s.shard() })
+func (d *departure) shardPeers() []*peer {
+	return slices.DeleteFunc(slices.Clone(d.members.nodes), func(p *peer) bool { return p == d.me || p.row.Shard != d.shard() })
 }
 
 // replicaPrecedesBus reports whether more replicas are attached to this primary than the bus reaches. After a restart, the replication
 // link can open first.
-func (s *stepDown) replicaPrecedesBus() bool {
+func (d *departure) replicaPrecedesBus() bool {
 	reached := 0
-	for _, p := range s.shardPeers() {
-		reached += b2i(s.live.responsive(p.row.ID))
+	for _, p := range d.shardPeers() {
+		reached += b2i(d.live.responsive(p.row.ID))
 	}
-	return s.data.report.Attached > reached
+	return d.data.report.Attached > reached
 }
 
 // These obstacles do not prevent an offer, because the replica's request waits for their end.
@@ -37,14 +37,14 @@ const (
 )
 
 // successorObstacle returns why the replica p is not fit to take over, or "". passes is true if the obstacle may end by itself.
-func (s *stepDown) successorObstacle(p *peer, rec *bus.Rec) (why string, passes bool) {
+func (d *departure) successorObstacle(p *peer, rec *bus.Rec) (why string, passes bool) {
 	justConnected := p.linked && !p.marked() && (p.statAt <= p.closedAt || p.row.Life < p.boot)
-	switch data := s.copies.copyOf(p); {
+	switch data := d.copies.copyOf(p); {
 	case p.row.Flags&bus.RowNoFailover != 0:
 		return "the replica has cluster-replica-no-failover set", false
-	case !justConnected && !s.live.responsive(p.row.ID):
-		return "the replica is unreachable", s.replicaPrecedesBus()
-	case justConnected, !s.live.reportsCopy(p, rec.Shard):
+	case !justConnected && !d.live.responsive(p.row.ID):
+		return "the replica is unreachable", d.replicaPrecedesBus()
+	case justConnected, !d.live.reportsCopy(p, rec.Shard):
 		return "the replica has not reported its state yet", true
 	case p.leaving():
 		return "the replica is shutting down", false
@@ -54,9 +54,9 @@ func (s *stepDown) successorObstacle(p *peer, rec *bus.Rec) (why string, passes 
 		return "the replica is loading data", true
 	case data.is(bus.StatStuck):
 		return "the replica is stalled", true
-	case !data.is(bus.StatLinkUp) && !s.hasLastWrite(p), data.is(bus.StatStale | bus.StatDamaged):
+	case !data.is(bus.StatLinkUp) && !d.hasLastWrite(p), data.is(bus.StatStale | bus.StatDamaged):
 		return "the replica has not synchronized yet", true
-	case !rec.Has(s.members.incarnationOf(p)):
+	case !rec.Has(d.members.incarnationOf(p)):
 		return notJoinedYet, true
 	case data.is(bus.StatSlowDisk):
 		return diskStalled, true
@@ -65,26 +65,26 @@ func (s *stepDown) successorObstacle(p *peer, rec *bus.Rec) (why string, passes 
 }
 
 // fitReplicas lists the replicas that have no obstacle.
-func (s *stepDown) fitReplicas() []*peer {
-	return slices.DeleteFunc(s.shardPeers(), func(p *peer) bool {
-		why, _ := s.successorObstacle(p, s.chosen.myRec())
+func (d *departure) fitReplicas() []*peer {
+	return slices.DeleteFunc(d.shardPeers(), func(p *peer) bool {
+		why, _ := d.successorObstacle(p, d.chosen.myRec())
 		return why != ""
 	})
 }
 
 // successors lists the replicas that could take this primary's shard, most advanced first. One with a stalled disk is listed only
 // if there is no other, because it may only be busy with a large file.
-func (s *stepDown) successors() (out []*peer) {
-	rec := s.chosen.rec(s.me.row.Shard)
-	if !s.leader.leads(rec) || !s.leader.lease.held {
+func (d *departure) successors() (out []*peer) {
+	rec := d.chosen.rec(d.me.row.Shard)
+	if !d.office.leads(rec) || !d.lease.held {
 		return nil
 	}
-	for _, p := range s.shardPeers() {
-		if why, _ := s.successorObstacle(p, rec); why == "" || why == notJoinedYet || why == diskStalled {
+	for _, p := range d.shardPeers() {
+		if why, _ := d.successorObstacle(p, rec); why == "" || why == notJoinedYet || why == diskStalled {
 			out = append(out, p)
 		}
 	}
-	stalled := func(p *peer) bool { return s.copies.copyOf(p).is(bus.StatSlowDisk) }
+	stalled := func(p *peer) bool { return d.copies.copyOf(p).is(bus.StatSlowDisk) }
 	if healthy := slices.DeleteFunc(slices.Clone(out), stalled); len(healthy) > 0 {
 		out = healthy
 	}
@@ -93,11 +93,11 @@ func (s *stepDown) successors() (out []*peer) {
 }
 
 // offerHandover invites a replica to take the shard. It reports whether there is one to invite.
-func (s *stepDown) offerHandover() bool {
-	all := s.successors()
-	if len(all) > 0 && s.now >= s.offer.nextAt {
-		s.out.send(all[s.offer.turn%len(all)].row.ID, &bus.Handover{Step: bus.HandoverOffer, Shard: s.me.row.Shard})
-		s.offer = offer{nextAt: s.now + s.retryEvery(), turn: s.offer.turn + 1}
+func (d *departure) offerHandover() bool {
+	all := d.successors()
+	if len(all) > 0 && d.now >= d.offer.nextAt {
+		d.out.send(all[d.offer.turn%len(all)].row.ID, &bus.Handover{Step: bus.HandoverOffer, Shard: d.me.row.Shard})
+		d.offer = offer{nextAt: d.now + d.retryEvery(), turn: d.offer.turn + 1}
 	}
 	return len(all) > 0
 }

@@ -49,7 +49,7 @@ func (m *Machine) follow(f func(*bus.Row)) {
 		// Without this it could come back and lead with another shard's data, and while it is
 		// elsewhere a cold start would wait for it for ever.
 		m.newIncarnation(0)
-		m.leader.shardChanged()
+		m.candidate.shardChanged()
 		m.data.leaveShard()
 		m.save("self")
 	}

@@ -14,7 +14,7 @@ func TestHandoverTimeoutIsConfigurable(t *testing.T) {
 		replica.m.cfg.HandoverTimeout = timeout
 		n.byID(replica.m.me.row.Primary).stop()
 		replica.ok(Admin{Kind: AdminFailover})
-		took := n.until(10*Second, "the abort", func() bool { return replica.m.leader.hand.role == handNone })
+		took := n.until(10*Second, "the abort", func() bool { return replica.m.departure.hand.role == handNone })
 		require.InDelta(t, int64(timeout), int64(took), float64(300*Millisecond))
 	}
 }

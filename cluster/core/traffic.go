@@ -24,7 +24,7 @@ func (m *Machine) pingDue(p *peer) bool {
 		if p.row.ID.Less(m.self) {
 			every += m.tickEvery() // p goes first, so that two pings do not cross
 		}
-		if m.leader.lease.held && m.rec(p.row.Shard).Primary == m.members.incarnationOf(p) && m.now-p.statAt < 2*m.t() {
+		if m.lease.held && m.rec(p.row.Shard).Primary == m.members.incarnationOf(p) && m.now-p.statAt < 2*m.t() {
 			last = p.ownAt // lease messages show that another primary is alive
 		}
 	}

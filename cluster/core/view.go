@@ -53,7 +53,7 @@ func (m *Machine) publish() {
 			v.Primary = i
 		}
 	}
-	v.MyEpoch, v.IntactSince = v.Nodes[v.Me].Epoch, m.leader.intactSince()
+	v.MyEpoch, v.IntactSince = v.Nodes[v.Me].Epoch, m.candidate.intactSince()
 	for i := range v.Nodes {
 		n := &v.Nodes[i]
 		c := n.SlotCount
@@ -72,13 +72,13 @@ func (m *Machine) publish() {
 		}
 	}
 	v.Serving, v.NotServing = m.serving()
-	v.LeaseExpired = !v.Serving && m.leader.lease.expires != 0 && m.leader.leaseRefusal() == leaseExpired
+	v.LeaseExpired = !v.Serving && m.lease.expires != 0 && m.lease.leaseRefusal() == leaseExpired
 	v.Incarnation, v.Complete = m.inc, m.knowsTopology() && !m.dormant()
-	v.Leading = !m.isReplica() && !m.probation.active && (!m.formed() || m.leader.leads(&v.Rec) && !m.data.resumed || v.Rec.IsZero() && v.Nodes[v.Me].SlotCount == 0)
-	if v.Leading && m.leader.leads(&v.Rec) {
-		v.Marker = bus.ShardMarker{Shard: v.Shard, Marker: m.leader.marker()}
+	v.Leading = !m.isReplica() && !m.probation.active && (!m.formed() || m.office.leads(&v.Rec) && !m.data.resumed || v.Rec.IsZero() && v.Nodes[v.Me].SlotCount == 0)
+	if v.Leading && m.office.leads(&v.Rec) {
+		v.Marker = bus.ShardMarker{Shard: v.Shard, Marker: m.office.marker()}
 	}
-	v.Wait = m.leader.notice.shown
+	v.Wait = m.candidate.notice.shown
 	m.view, m.effects.View = v, v
 }
 
@@ -94,17 +94,17 @@ func (m *Machine) serving() (bool, string) {
 		return false, "replica"
 	case !m.formed():
 		return true, ""
-	case rec.IsZero() && m.now < m.leader.lease.provisionalUntil:
+	case rec.IsZero() && m.now < m.lease.provisionalUntil:
 		return true, "" // the voter set has just formed
 	case rec.IsZero():
 		return false, "the shard has not elected a primary yet"
-	case !m.leader.leads(rec):
+	case !m.office.leads(rec):
 		return false, notElected
 	case m.slots.ver < m.prop.required:
 		return false, "the slot map is out of date"
-	case m.leader.lease.released:
+	case m.lease.released:
 		return false, handingOver
-	case !m.leader.lease.held:
+	case !m.lease.held:
 		return false, leaseExpired
 	}
 	return true, ""
@@ -240,7 +240,7 @@ func (m *Machine) deriveRole() {
 	m.emit(roleEvent(r))
 	out := r
 	if r.Promoted {
-		out.Unchanged = m.leader.election.unchanged
+		out.Unchanged = m.candidate.election.unchanged
 	}
 	m.effects.Role = &out
 }

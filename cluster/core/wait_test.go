@@ -13,7 +13,7 @@ func TestWaitNoticeOutlastsAShortGapInTheReports(t *testing.T) {
 	primary.crash()
 	replica.start(false)
 	n.until(10*Second, "the wait", func() bool { return replica.view.Wait.Node == primary.id })
-	notice := &replica.m.leader.notice
+	notice := &replica.m.candidate.notice
 	notice.expire()
 	require.True(t, notice.active())
 	replica.m.now += replica.m.t()

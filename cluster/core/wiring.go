@@ -25,21 +25,32 @@ func newMachine(cfg Config, now Mono) *Machine {
 	m.data = localData{env: e, members: members, live: live, chosen: chosen, out: out}
 	m.copies = copyJudge{env: e, members: members, live: live, chosen: chosen, data: &m.data}
 	m.voter = voter{env: e, members: members, live: live, chosen: chosen, out: out}
-	m.leader = leader{env: e, members: members, live: live, chosen: chosen, owners: &m.owners, data: &m.data, copies: &m.copies, marks: &m.marks, out: out,
-		pause:  &m.stepDown.pause,
-		status: nodeStatus{data: &m.data, saves: &m.saves, voter: &m.voter.voterState, change: &m.change.changeState},
+	m.status = nodeStatus{data: &m.data, saves: &m.saves, voter: &m.voter.voterState, change: &m.change.changeState, lease: &m.lease,
+		election: &m.candidate.election}
+	m.office = office{env: e, chosen: chosen}
+	m.lease = leaseHolder{env: e, members: members, live: live, chosen: chosen, owners: &m.owners, data: &m.data, status: m.status,
+		office: &m.office, pause: &m.departure.pause, out: out}
+	m.proposer = recordProposer{env: e, members: members, chosen: chosen, data: &m.data, status: m.status, lease: &m.lease, out: out}
+	m.candidate = candidate{env: e, members: members, live: live, chosen: chosen, data: &m.data, copies: &m.copies, status: m.status,
+		office: &m.office, lease: &m.lease, proposer: &m.proposer, hand: &m.departure.hand, out: out,
 		survey: surveyor{env: e, members: members, live: live, chosen: chosen, copies: &m.copies, out: out},
 		notice: waitNotice{env: e, members: members, out: out}}
+	m.inSync = inSyncKeeper{env: e, members: members, live: live, chosen: chosen, data: &m.data, office: &m.office, lease: &m.lease,
+		proposer: &m.proposer, candidate: &m.candidate, hand: &m.departure.hand, out: out}
+	m.departure = departure{env: e, members: members, live: live, chosen: chosen, data: &m.data, copies: &m.copies, marks: &m.marks,
+		office: &m.office, lease: &m.lease, proposer: &m.proposer, candidate: &m.candidate, inSync: &m.inSync, out: out}
+	m.leader = leader{env: e, chosen: chosen, owners: &m.owners, data: &m.data, office: &m.office, lease: &m.lease,
+		proposer: &m.proposer, candidate: &m.candidate, inSync: &m.inSync, departure: &m.departure, out: out}
 	m.reporter = reporter{env: e, members: members, live: live, voter: &m.voter, out: out}
-	m.prop = slotProposer{env: e, members: members, live: live, chosen: chosen, voter: &m.voter, leader: &m.leader, out: out}
+	m.prop = slotProposer{env: e, members: members, live: live, chosen: chosen, voter: &m.voter, lease: &m.lease, departure: &m.departure, out: out}
 	m.assigner = slotAssigner{env: e, owners: &m.owners, prop: &m.prop, out: out}
 	m.redirects = redirector{env: e, members: members, chosen: chosen, marks: &m.marks, prop: &m.prop, out: out}
 	m.form = former{env: e, members: members, live: live, chosen: chosen, owners: &m.owners, data: &m.data, out: out}
-	m.plan = voterPlanner{env: e, members: members, live: live, chosen: chosen, owners: &m.owners, voter: &m.voter.voterState, departures: &m.departures.queue}
+	m.plan = voterPlanner{env: e, members: members, live: live, chosen: chosen, owners: &m.owners, voter: &m.voter.voterState, exits: &m.exits.queue}
 	m.change = changer{env: e, members: members, live: live, chosen: chosen, voter: &m.voter, plan: &m.plan, out: out}
 	m.recovery = recovery{env: e, members: members, live: live, chosen: chosen, voter: &m.voter.voterState, out: out}
-	m.stepDown = stepDown{env: e, members: members, live: live, chosen: chosen, data: &m.data, copies: &m.copies, leader: &m.leader, out: out}
-	m.departures = departures{env: e, members: members, live: live, chosen: chosen, data: &m.data, leader: &m.leader, stepDown: &m.stepDown,
+	m.exits = exitWaits{env: e, members: members, live: live, chosen: chosen, data: &m.data, office: &m.office, lease: &m.lease,
+		inSync: &m.inSync, departure: &m.departure,
 		change: &m.change.changeState, plan: &m.plan, out: out}
 	return m
 }
@@ -139,33 +150,32 @@ func (m *Machine) learnRec(r *bus.Rec, origin bool) {
 
 // leadStep lets the leader do what is due.
 func (m *Machine) leadStep() {
-	l := &m.leader
 	if !m.formed() {
-		l.trackClaimLease()
-		m.stepDown.step()
+		m.lease.trackClaimLease()
+		m.departure.step()
 		return
 	}
-	l.convertClaimLease(m.form.lockAt)
+	m.lease.convertClaimLease(m.form.lockAt)
 	rec := m.myRec()
-	if m.data.resumed && !m.data.report.Starting && l.leads(rec) {
+	if m.data.resumed && !m.data.report.Starting && m.office.leads(rec) {
 		if q := m.copies.replicaAhead(rec); q != nil { // a restarted primary resumes its epoch only with the best copy
 			m.forfeit("replica " + q.row.ID.Short() + " is ahead of this primary's data files")
 		}
 	}
-	leading := l.syncRole(rec)
-	m.stepDown.step()
+	leading := m.leader.syncRole(rec)
+	m.departure.step()
 	if leading {
-		l.endSurvey()
+		m.candidate.endSurvey()
 		m.primaryStep(rec)
-		l.considerBump(rec)
+		m.candidate.considerBump(rec)
 	}
-	if !leading || l.election.phase != idle {
-		l.campaign(rec)
+	if !leading || m.candidate.election.phase != idle {
+		m.candidate.campaign(rec)
 	}
-	if l.survey.due {
-		l.survey.send(l.stat())
+	if m.candidate.survey.due {
+		m.candidate.survey.send(m.status.stat())
 	}
-	if l.unleasedChanged() { // the replicas need to know at once
+	if m.lease.unleasedChanged() { // the replicas need to know at once
 		for _, p := range m.live.neighbors {
 			if p.row.Shard == m.shard() {
 				m.ping(p)
@@ -175,15 +185,15 @@ func (m *Machine) leadStep() {
 }
 
 func (m *Machine) primaryStep(rec *bus.Rec) {
-	if m.leader.renewLease(rec) {
+	if m.lease.renewLease(rec) {
 		m.drain() // this node's own vote may complete the quorum
 	}
-	m.leader.checkLease(rec)
-	m.leader.maintainInSyncSet(rec)
+	m.lease.checkLease(rec)
+	m.inSync.maintainInSyncSet(rec)
 }
 
 func (m *Machine) onHandover(p *peer, b *bus.Handover) {
-	if m.leader.onHandover(p, b, slotActivity{forming: m.form.lock != nil, giving: m.prop.givesAway()}) {
+	if m.departure.onHandover(p, b, slotActivity{forming: m.form.lock != nil, giving: m.prop.givesAway()}) {
 		m.takeClaims(p, bus.VoteHandover)
 	}
 }
@@ -198,7 +208,7 @@ func (m *Machine) takeClaims(primary *peer, reason bus.VoteReason) {
 // forfeit takes a new incarnation, because this node's copy may lack writes. The node then belongs to no existing
 // in-sync set.
 func (m *Machine) forfeit(why string) {
-	m.leader.loseRound(lostBecause(why), m.retryEvery())
+	m.candidate.loseRound(lostBecause(why), m.retryEvery())
 	m.newIncarnation(0)
 	m.data.resumed, m.data.synced = false, false
 	m.changed(func(*bus.Row) {})
@@ -211,11 +221,11 @@ func (m *Machine) discard() (refusal string) {
 	if !m.rules.discardEndsMembership() {
 		return ""
 	}
-	if rec, l := m.myRec(), &m.leader; m.formed() {
-		if rec.Primary == m.member() || l.fence > rec.Epoch && l.election.timer.Elapsed(m.now) < 3*m.t() {
+	if rec := m.myRec(); m.formed() {
+		if rec.Primary == m.member() || m.office.fence > rec.Epoch && m.candidate.election.timer.Elapsed(m.now) < 3*m.t() {
 			return "ERR this node may hold the shard's authoritative copy of the data"
 		}
-		l.loseRound(lostBecause("the local data is being discarded"), m.t()/4)
+		m.candidate.loseRound(lostBecause("the local data is being discarded"), m.t()/4)
 	}
 	m.newIncarnation(0) // also without voters, because the cluster may form before the sync ends
 	m.changed(func(*bus.Row) {})
@@ -288,16 +298,16 @@ func (m *Machine) depart(a *Admin) {
 	switch {
 	case a.Kind == AdminLeave:
 		m.setLeaving(true)
-		m.leader.withdrawHandover()
+		m.departure.withdrawHandover()
 	case a.Kind == AdminReset && slices.Contains(m.voters, m.self) && m.resetRefusal(a) == "":
 		m.setLeaving(true)
 	}
-	m.departures.add(a)
+	m.exits.add(a)
 }
 
-// departureStep carries out the oldest departures that have finished waiting.
-func (m *Machine) departureStep() {
-	for d := m.departures.ready(); d != nil; d = m.departures.ready() {
+// exitStep carries out the oldest departures that have finished waiting.
+func (m *Machine) exitStep() {
+	for d := m.exits.ready(); d != nil; d = m.exits.ready() {
 		refusal := ""
 		switch {
 		case d.cmd.Kind == AdminReset:
@@ -311,11 +321,11 @@ func (m *Machine) departureStep() {
 		case d.cmd.Kind == AdminForget && d.step == settling:
 			refusal = m.forget(&d.cmd)
 			if refusal == "" {
-				m.departures.confirm()
+				m.exits.confirm()
 				continue
 			}
 		}
-		m.departures.finish(refusal)
+		m.exits.finish(refusal)
 	}
 }
 
