@@ -21,11 +21,8 @@ type localState struct {
 	store    *store.Store
 	stream   *journal.Stream
 	channels *channel.Registry
-<<<<<<< HEAD
 	scripts  *lua.Engine
-=======
 	receipts func() topology.Receipts
->>>>>>> w-moves
 	groups   func() (digest uint64, ok bool)
 }
 
@@ -35,22 +32,14 @@ func localStateCommand(l *localState) command.Command {
 	return command.Command{
 		Container: "CLUSTER", Name: "LOCALSTATE", Since: "7.2.0", Group: command.Cluster, Arity: 3, Flags: command.Admin | command.Loading | command.Stale,
 		Dist: dist.Spec{Traits: dist.Reports},
-<<<<<<< HEAD
-		Args: "(part=SLOTS|PATTERNS|HISTORY|MOVING|SCRIPTS)", Reply: "[int...] | [bulk...]", Run: l.run,
-=======
-		Args: "(part=SLOTS|PATTERNS|HISTORY|MOVING|RECEIPTS)", Reply: "[int...] | [bulk...]", Run: l.run,
->>>>>>> w-moves
+		Args: "(part=SLOTS|PATTERNS|HISTORY|MOVING|SCRIPTS|RECEIPTS)", Reply: "[int...] | [bulk...]", Run: l.run,
 		Refine: func(argv [][]byte, flags command.Flags) command.Flags {
 			if len(argv) == 3 && command.Is(argv[2], "MOVING") {
 				flags |= command.WholeDB
 			}
 			return flags
 		},
-<<<<<<< HEAD
-		Doc: command.Doc{Summary: "Returns this node's visible slots, moving keys, subscribed patterns, loaded scripts or replication history to another node. Only in Sextant.", Complexity: "O(N), N slots, keys, patterns or scripts"},
-=======
-		Doc: command.Doc{Summary: "Returns this node's visible slots, moving keys, received slots, subscribed patterns or replication history to other nodes and tools. Only in Sextant.", Complexity: "O(N), N slots, keys or patterns"},
->>>>>>> w-moves
+		Doc: command.Doc{Summary: "Returns this node's visible slots, moving keys, received slots, subscribed patterns, loaded scripts or replication history to other nodes and tools. Only in Sextant.", Complexity: "O(N), N slots, keys, patterns or scripts"},
 	}
 }
 
@@ -70,19 +59,17 @@ func (l *localState) run(c *command.Ctx) {
 		l.writeHistory(c.Out)
 	case command.Is(c.Argv[2], "MOVING"):
 		l.writeMoving(c)
-<<<<<<< HEAD
 	case command.Is(c.Argv[2], "SCRIPTS"):
 		digests := l.scripts.Loaded(maxCopiedScriptBytes)
 		c.Out.Array(len(digests))
 		for _, digest := range digests {
 			c.Out.BulkString(digest)
-=======
+		}
 	case command.Is(c.Argv[2], "RECEIPTS"):
 		words := l.receipts().Words()
 		c.Out.Array(len(words))
 		for _, word := range words {
 			c.Out.BulkString(word)
->>>>>>> w-moves
 		}
 	default:
 		c.Fail(resp.ErrSyntax)

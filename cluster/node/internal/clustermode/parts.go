@@ -82,11 +82,8 @@ func (c *Mode) Parts() Parts {
 		Metadata: newMetadata(c.transfers, c.crossShard, c.groups, c.groups.MoveSection(), c.feed, c.standby, c.Search),
 		Commands: Commands{
 			agent: c.agent.Agent, transfers: c.transfers, crossShard: c.crossShard, endpoint: c.endpoint,
-<<<<<<< HEAD
-			local:  &localState{agent: c.agent, store: c.Store, stream: c.Repl.Stream, channels: r.channels, groups: c.groups.Digest, scripts: c.Scripts},
-=======
-			local:  &localState{agent: c.agent, store: c.Store, stream: c.Repl.Stream, channels: r.channels, groups: c.groups.Digest, receipts: c.transfers.Receipts},
->>>>>>> w-moves
+			local: &localState{agent: c.agent, store: c.Store, stream: c.Repl.Stream, channels: r.channels, groups: c.groups.Digest, scripts: c.Scripts,
+				receipts: c.transfers.Receipts},
 			shared: c.shared, backup: c.backup, wire: c.wire, groups: c.groups, shape: c.shape, feed: c.feed, standby: c.standby,
 		},
 		ScriptsFlushed: c.endpoint.FlushScripts,
