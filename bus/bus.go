@@ -384,6 +384,8 @@ type Stat struct {
 	Needed Position
 	// Standing is true while the node runs a round of an election. The voters keep their promises to it meanwhile.
 	Standing bool
+	// Yielded is true if a primary has released its lease without a handover, because a replica has its last write.
+	Yielded bool
 }
 
 // Position returns where the copy ends.

@@ -151,6 +151,7 @@ type Agent struct {
 
 	machine  *core.Machine
 	saver    *saver
+	saveErr  error // of the save that has failed
 	outbox   *outbox.Outbox
 	links    Transport
 	pending  map[uint64]func(core.AdminReply)
@@ -436,6 +437,9 @@ func (a *Agent) loop() {
 			a.step(core.Input{Kind: core.InTick})
 		}
 		a.flush()
+		if a.stopAfterFailedSave() {
+			return
+		}
 		next := min(a.wake, a.sampleAt)
 		if now = a.opt.Clock(); a.opt.Pulse != nil && next >= nextBeat(now) {
 			timer.Stop()
@@ -578,15 +582,25 @@ func (a *Agent) flush() {
 	a.trackHeldMap()
 }
 
-// saved performs the effects of a completed save. It returns false if the save failed and the agent has stopped.
+// saved performs the effects of a completed save. It returns false if the agent has stopped.
 func (a *Agent) saved(r saveResult) bool {
 	if r.err != nil {
-		a.fail(r.err)
-		return false
+		a.saveErr = r.err
+		a.step(core.Input{Kind: core.InSaveFailed})
+		return !a.stopAfterFailedSave()
 	}
 	a.outbox.Saved()
 	a.step(core.Input{Kind: core.InPersisted, Tok: r.tok})
 	return true
+}
+
+// stopAfterFailedSave stops the agent if a save has failed, and reports whether it did. A primary first lets its replica take over.
+func (a *Agent) stopAfterFailedSave() bool {
+	stops := a.saveErr != nil && (!a.machine.Leaving() || a.outbox.Len() >= maxHeld)
+	if stops {
+		a.fail(a.saveErr)
+	}
+	return stops
 }
 
 // driver implements outbox.Driver.

@@ -103,16 +103,17 @@ type Boot struct {
 type InputKind uint8
 
 const (
-	InTick      InputKind = iota // the clock reached Effects.Wake (or any time)
-	InMsg                        // Msg came in on a link that is authenticated as From
-	InLinkUp                     // a control connection to From stands; Addr when it was dialed by address
-	InLinkDown                   // the last control connection to From is gone
-	InAdmin                      // an operator's command
-	InLocal                      // the data side reports; send it on change and at least 10 times a second
-	InPersisted                  // Effects.Save with Tok is durable (only needed by drivers that save asynchronously)
-	InReconfig                   // Config replaces the changeable parts of the configuration
-	InIgnored                    // Msg came in and is counted, and that is all: DEBUG has made this node deaf to it
-	InPing                       // ping From now, unless the last ping to it is recent
+	InTick       InputKind = iota // the clock reached Effects.Wake (or any time)
+	InMsg                         // Msg came in on a link that is authenticated as From
+	InLinkUp                      // a control connection to From stands; Addr when it was dialed by address
+	InLinkDown                    // the last control connection to From is gone
+	InAdmin                       // an operator's command
+	InLocal                       // the data side reports; send it on change and at least 10 times a second
+	InPersisted                   // Effects.Save with Tok is durable (only needed by drivers that save asynchronously)
+	InReconfig                    // Config replaces the changeable parts of the configuration
+	InIgnored                     // Msg came in and is counted, and that is all: DEBUG has made this node deaf to it
+	InPing                        // ping From now, unless the last ping to it is recent
+	InSaveFailed                  // no save will complete any more; the driver ends the process unless Machine.Leaving
 )
 
 // Input is one thing that happened.

@@ -107,6 +107,8 @@ func (c *candidate) unleasedTooLong(p *peer) bool {
 	}
 	grace, data := c.t()/2, c.copies.copyOf(p)
 	switch {
+	case p.stat.Yielded:
+		return true
 	case !c.data.synced:
 		grace = c.t()
 	case data.is(bus.StatLoading) && c.now-p.leasedAt >= c.t():
@@ -117,8 +119,8 @@ func (c *candidate) unleasedTooLong(p *peer) bool {
 	return c.now-p.unleasedAt >= grace
 }
 
-// primaryRestarted reports whether the primary of rec runs as a process that has not held the lease.
-func (c *candidate) primaryRestarted(rec *bus.Rec) bool {
+// leaseAbandoned reports whether the primary of rec has released its lease, or runs as a process that has not held it.
+func (c *candidate) leaseAbandoned(rec *bus.Rec) bool {
 	p := c.members.find(rec.Primary.ID)
-	return p != nil && p != c.me && (p.statInc > rec.Primary.Inc || p.stat.Flags&bus.StatResumed != 0)
+	return p != nil && p != c.me && (p.statInc > rec.Primary.Inc || p.stat.Flags&bus.StatResumed != 0 || p.stat.Yielded)
 }

@@ -178,7 +178,7 @@ func (n nodeStatus) stat() bus.Stat {
 	s.Flags |= flagIf(max(n.saves.lag(d.now), d.report.DiskWait) > d.t(), bus.StatSlowDisk) |
 		flagIf(c.formed() && slices.Contains(c.voters, d.self) && n.voter.lostPromises(d.cluster, c.voterVer), bus.StatForgot) |
 		flagIf(n.change.installPending(c.voterVer), bus.StatNewSet) | flagIf(n.lease.unleased(), bus.StatUnleased)
-	s.Standing = n.election.phase != idle
+	s.Standing, s.Yielded = n.election.phase != idle, n.lease.pause.released
 	if !c.isReplica() {
 		s.Cache, s.Needed = d.asCache()
 	}

@@ -240,8 +240,8 @@ func (c *candidate) onVoteWait(i int, b *bus.VoteWait, rec *bus.Rec) leaderResul
 		return leaderResult{}
 	}
 	why, wait := RefusalCode(b.Why), max(Mono(b.LeftMs), 1)*Millisecond
-	if (why == leaseRuns || why == voterRestarted) && wait > c.earlyDeath() && c.primaryRestarted(rec) {
-		wait = min(wait, c.retryEvery()) // the voter is about to learn of the restart, which ends the lease
+	if (why == leaseRuns || why == voterRestarted) && wait > c.earlyDeath() && c.leaseAbandoned(rec) {
+		wait = min(wait, c.retryEvery()) // the voter is about to learn of that
 	}
 	c.election.waits[i] = c.now + wait
 	switch {

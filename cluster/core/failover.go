@@ -97,7 +97,7 @@ func (c *candidate) successorOf(base *bus.Rec) *bus.Rec {
 	// If this node's files have no marker, the old primary becomes a keeper. Otherwise, after a restart, placeUnmarked
 	// would mistake those old files for data written in the new epoch.
 	keeps := e.reason == bus.VoteHandover || c.data.report.UnmarkedFiles
-	if p := c.members.find(base.Primary.ID); p != nil && (keeps || p.exit() != nil) && !slices.Contains(keepers, p.row.ID) {
+	if p := c.members.find(base.Primary.ID); p != nil && (keeps || p.exit() != nil || p.stat.Yielded) && !slices.Contains(keepers, p.row.ID) {
 		keepers = append(keepers, p.row.ID)
 	}
 	for _, id := range keepers {

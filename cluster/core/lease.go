@@ -39,7 +39,7 @@ type leaseState struct {
 
 	renewAt     Mono
 	requestedAt Mono // of the last renewal
-	// shortenedAt is when the node timeout was last lowered. Answers to earlier requests do not count.
+	// shortenedAt is when this primary last asked for a shorter lease. Answers to earlier requests do not count.
 	shortenedAt Mono
 
 	// provisional is true while expires is provisionalUntil, the remainder of the claim lease.
@@ -103,7 +103,7 @@ func (h *leaseHolder) leaseRefusal() string {
 
 // unleased is bus.StatUnleased.
 func (h *leaseHolder) unleased() bool {
-	return h.chosen.formed() && h.chosen.myRec().Primary.ID == h.self && !h.held && !h.released
+	return h.chosen.formed() && h.chosen.myRec().Primary.ID == h.self && !h.held && (!h.released || h.pause.released)
 }
 
 // unleasedChanged reports whether this primary has lost or regained its lease since the last call.
@@ -116,7 +116,7 @@ func (h *leaseHolder) unleasedChanged() bool {
 // wake returns when the next renewal is due, or the lease ends.
 func (h *leaseHolder) wake() Mono {
 	at := Never
-	if h.office.leading && !h.released {
+	if h.office.leading && h.sendsRequests() {
 		at = h.renewAt
 	}
 	if h.office.leading && h.held {
@@ -164,12 +164,22 @@ func (h *leaseHolder) onRefusal(i int) bool {
 // renewNow makes the next step request a renewal.
 func (h *leaseHolder) renewNow() { h.renewAt = h.now }
 
+// sendsRequests is false after a handover's release, unless the primary has yielded too because that release waits for the disk.
+func (h *leaseHolder) sendsRequests() bool { return !h.released || h.pause.released }
+
+// relinquish ends the lease of a primary that has yielded. The next requests then end it at the voters.
+func (h *leaseHolder) relinquish() {
+	h.end()
+	h.forgetLeaseAcks()
+	h.renewNow()
+}
+
 // renewLease sends the renewal requests if they are due, and reports whether it did.
 func (h *leaseHolder) renewLease(rec *bus.Rec) bool {
-	if h.released || h.now < h.renewAt {
+	if !h.sendsRequests() || h.now < h.renewAt {
 		return false
 	}
-	if h.withholdsRenewal(rec) {
+	if h.withholdsRenewal(rec) && !h.pause.released {
 		h.renewAt = h.now + h.tickEvery()
 		return false
 	}
@@ -179,6 +189,9 @@ func (h *leaseHolder) renewLease(rec *bus.Rec) bool {
 	}
 	h.renewAt, h.requestedAt = h.now+interval, h.now
 	req := h.leaseRequest(rec)
+	if h.pause.released { // a voter shortens a lease to the duration of the newest request
+		req.Duration, h.shortenedAt = 1, h.now+1
+	}
 	for _, v := range h.chosen.voters {
 		h.requestLease(v, req)
 	}

@@ -1,7 +1,6 @@
 package core
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/sextantdb/sextant/bus"
@@ -12,9 +11,6 @@ import (
 // the remaining nodes keep a quorum. Every wait has a deadline, and is skipped if no quorum is reachable.
 
 const (
-	// leaveNotice delays a handover on shutdown, while writes continue. When all nodes are stopped
-	// together, the replicas announce their own shutdown meanwhile and the roles stay as they are.
-	leaveNotice = 100 * Millisecond
 	// voteHandoverWindow bounds the wait for one configuration change.
 	voteHandoverWindow = Second
 	// sharedWindow bounds the wait of a reset or a removal for the shared state. A shutdown waits for the rest of Admin.CatchUp,
@@ -33,8 +29,6 @@ type exitWaits struct {
 	live      *liveness     // read only
 	chosen    *chosenState  // read only
 	data      *localData    // read only
-	office    *office       // read only
-	lease     *leaseHolder  // read only
 	inSync    *inSyncKeeper // read only
 	change    *changeState  // read only
 	plan      *voterPlanner
@@ -57,21 +51,20 @@ const (
 
 // exitWait is an AdminLeave, AdminReset or AdminForget that is waiting.
 type exitWait struct {
-	cmd     Admin
-	step    exitStep
-	began   Mono
-	until   Mono
-	awaited bus.NodeID // the last replica that was logged as catching up
+	cmd   Admin
+	step  exitStep
+	began Mono
+	until Mono
 }
 
 // add queues a command.
 func (ds *exitWaits) add(a *Admin) {
 	d := exitWait{cmd: *a, step: settling, began: ds.now, until: ds.now + voteHandoverWindow}
 	if a.Kind == AdminLeave {
-		ds.departure.stop = stopState{cause: causeStop, handover: a.Handover}
+		ds.departure.beginStop(a)
 	}
 	if a.Kind == AdminLeave && a.Handover {
-		d.step, d.until, ds.departure.offer.nextAt = handingShard, ds.now+handoverWindow, ds.now+leaveNotice
+		d.step = handingShard
 	}
 	ds.queue = append(ds.queue, d)
 }
@@ -118,17 +111,16 @@ func (ds *exitWaits) finish(refusal string) {
 
 // advance reports whether d has finished waiting.
 func (ds *exitWaits) advance(d *exitWait) bool {
-	patient := func() bool {
-		return ds.now < d.until && !d.cmd.Grouped && !ds.dormant() && ds.live.quorumResponsive()
-	}
+	mayWait := !d.cmd.Grouped && !ds.dormant() && ds.live.quorumResponsive()
 	if d.step == handingShard {
-		if patient() && ds.handShard(d) {
+		if mayWait && ds.departure.awaitsHandover() {
 			return false
 		}
-		ds.explainKeptShard()
+		ds.departure.explainKeptShard()
 		d.step, d.until = settling, ds.now+voteHandoverWindow
 	}
-	if patient() && (!ds.plan.votersSettled() || ds.change.deciding() || ds.change.installPending(ds.chosen.voterVer) || ds.repliesWaitForMe()) {
+	votersChanging := !ds.plan.votersSettled() || ds.change.deciding() || ds.change.installPending(ds.chosen.voterVer)
+	if mayWait && ds.now < d.until && (votersChanging || ds.repliesWaitForMe()) {
 		return false
 	}
 	return d.step != settling || !ds.awaitsSharedState(d)
@@ -157,65 +149,4 @@ func (ds *exitWaits) repliesWaitForMe() bool {
 	rec := ds.chosen.rec(ds.me.row.Shard)
 	return ds.inSync.commitsAwaitSet() && ds.me.leaving() && rec.Has(ds.member()) &&
 		ds.live.responsive(rec.Primary.ID) && !ds.members.find(rec.Primary.ID).leaving()
-}
-
-// handShard reports whether a handover is running or may still begin. The time in which a replica catches up, at most
-// Admin.CatchUp, does not count against the handover's own limit. Nor does the save that precedes the first request.
-func (ds *exitWaits) handShard(d *exitWait) bool {
-	stop := &ds.departure.stop
-	if ds.departure.hand.running() {
-		if !stop.asked {
-			stop.asked = true
-			d.until = ds.now + handoverWindow
-		}
-		return true
-	}
-	offered, rec := ds.departure.offerHandover(), ds.chosen.myRec()
-	if ds.now-d.began >= d.cmd.CatchUp || !ds.mayHandOver(rec) {
-		return offered
-	}
-	var awaited *peer
-	var reason string
-	for _, p := range ds.departure.shardPeers() {
-		if why, passes := ds.departure.successorObstacle(p, rec); why == "" {
-			return true
-		} else if passes {
-			awaited, reason = p, why
-		}
-	}
-	if awaited == nil {
-		return false
-	}
-	d.until, stop.asked = ds.now+handoverWindow, false // writes continue during the wait
-	if d.awaited != awaited.row.ID {
-		d.awaited = awaited.row.ID
-		ds.out.event(EvHandover, d.awaited, rec.Epoch, "waiting up to shutdown-timeout, because %s", reason)
-	}
-	return true
-}
-
-// mayHandOver reports whether this node leads its shard, and holds the lease or is requesting it.
-func (ds *exitWaits) mayHandOver(rec *bus.Rec) bool {
-	return ds.office.leads(rec) && (ds.lease.held || !ds.data.report.Loading && !ds.data.stuck())
-}
-
-// explainKeptShard logs for each replica why it has not replaced this stopping primary.
-func (ds *exitWaits) explainKeptShard() {
-	rec := ds.chosen.myRec()
-	if rec.Primary.ID != ds.self {
-		return
-	}
-	for _, p := range ds.departure.shardPeers() {
-		why, passes := ds.departure.successorObstacle(p, rec)
-		switch {
-		case why != "" && !passes:
-		case !ds.live.quorumResponsive():
-			why = "no quorum of voters is reachable"
-		case ds.departure.hand.running(), ds.office.leads(rec) && ds.lease.held:
-			why = cmp.Or(why, "the replica has not taken over in time")
-		default:
-			why = "this primary holds no lease"
-		}
-		ds.out.event(EvHandover, p.row.ID, rec.Epoch, "given up, because %s", why)
-	}
 }

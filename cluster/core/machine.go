@@ -48,7 +48,7 @@
 //	grant or hold a lease            grant.go, leases.go, lease.go
 //	elect a primary                  candidacy.go, election.go, failover.go, ranking.go, choice.go, judge.go, wait.go; unmarked.go for old files
 //	keep the in-sync set             insync.go, lag.go, lateness.go, roundtrips.go
-//	leave a shard                    stepdown.go (the rule), successor.go (fit replicas), manual.go (the handover), leave.go (the waits)
+//	leave a shard                    stepdown.go (the rule), pause.go, successor.go (fit replicas), manual.go (the handover); stop.go and leave.go wait
 //	take a shard back by a restore   restore.go, intact.go
 //	reassign slots                   slotmap.go, assign.go, giving.go, open.go; handoff.go for an atomic migration
 //	choose the voters                form.go, seeded.go, policy.go, weights.go, change.go
@@ -313,6 +313,9 @@ func (m *Machine) Step(now Mono, in Input) Effects {
 		m.saves.persisted(in.Tok)
 		m.change.endLeases()
 		m.departure.askOnceSaved()
+	case InSaveFailed:
+		m.saves.failed = true
+		m.save("self") // it never completes, and holds back every later effect that is not urgent
 	case InPing:
 		if p := m.members.find(in.From); p != nil && p.pinging && m.now-p.sentAt >= m.tickEvery() {
 			m.ping(p)
@@ -436,7 +439,7 @@ func (m *Machine) tick() {
 	m.tickForgotten()
 	m.tickRejoin()
 	m.tickSearch()
-	m.pingAll(m.departure.tick())
+	m.pingAll(m.departure.awaitedReplicas())
 	m.change.tick()
 	m.departure.tickHandover()
 	m.tickOrphans()

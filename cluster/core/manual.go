@@ -40,7 +40,7 @@ const (
 type handover struct {
 	role        handRole
 	peer        bus.NodeID
-	tok         uint64 // names the attempt, and the primary's Pause
+	tok         uint64 // names the attempt
 	step        bus.HandoverStep
 	offset      int64      // of the barrier
 	replID      bus.ReplID // the history in which offset counts
@@ -72,7 +72,7 @@ type slotActivity struct {
 }
 
 // handingOver reports whether this primary has paused writes for a replica.
-func (d *departure) handingOver() bool { return d.hand.role == handPrimary || d.pause.tok != 0 }
+func (d *departure) handingOver() bool { return d.hand.role == handPrimary || d.pause.leaving }
 
 func (d *departure) sendHandover(step bus.HandoverStep, why string) {
 	h := &d.hand
@@ -241,8 +241,7 @@ func (d *departure) onHandover(p *peer, b *bus.Handover, slots slotActivity) (ta
 
 // onHandoverOffer accepts the invitation of a primary that is stopping or cannot write to its disk.
 func (d *departure) onHandoverOffer(p *peer) {
-	if d.chosen.isReplica() && d.chosen.myPrimary() == p.row.ID && !d.hand.running() && !d.data.report.CannotPersist &&
-		d.copies.mayStand(d.me, d.chosen.myRec()) {
+	if d.chosen.isReplica() && d.chosen.myPrimary() == p.row.ID && !d.hand.running() && d.fitnessOf(d.me).mayAsk() {
 		d.requestHandover(p.row.ID)
 	}
 }
@@ -298,8 +297,8 @@ func (d *departure) handoverDelay(p *peer, slots slotActivity) string {
 	return ""
 }
 
-// electable reports whether the in-sync set lets p win the election of a handover. A replica can leave the set during the pause, if it
-// delays the running writes.
+// electable reports whether p can win the election of a handover, whose release is final. A replica can leave the in-sync set during
+// the pause, if it delays the running writes. Fitness is not required, because an operator may name any replica.
 func (d *departure) electable(p *peer) bool {
 	x, proposed := d.members.incarnationOf(p), d.proposer.rec
 	return !d.chosen.formed() || d.copies.copyOf(p).is(bus.StatRestored) || d.chosen.myRec().Has(x) && (proposed == nil || proposed.Has(x))

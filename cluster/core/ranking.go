@@ -167,7 +167,7 @@ func (s *surveyor) prospectOf(p *peer, known bus.Copy, rec *bus.Rec) prospect {
 	case data.is(bus.StatDamaged), p.row.Flags&bus.RowNoFailover != 0 && p.row.ID != rec.Primary.ID,
 		data.is(bus.StatStale) && !s.copies.primaryReturned(rec), p.unfinishedLoads > maxLoadAttempts:
 		return never
-	case data.is(bus.StatLoading | bus.StatStuck | bus.StatSlowDisk), p.leaving(), isolated:
+	case data.is(bus.StatLoading | bus.StatStuck | bus.StatSlowDisk), p.leaving(), known.Stat.Yielded, isolated:
 		return later
 	}
 	return ready

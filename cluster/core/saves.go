@@ -18,6 +18,7 @@ type saveQueue struct {
 	pending       []pendingSave // oldest first
 	performed     checkpoint    // the state whose effects the driver has performed
 	count, atBoot uint64        // see bus.Header.Saves; count includes the pending saves and is durable
+	failed        bool          // see InSaveFailed
 	checkedAt     Mono          // the last call of pauseTimeouts
 }
 
@@ -51,8 +52,11 @@ func (q *saveQueue) persisted(tok uint64) {
 	}
 }
 
-// lag is the age of the oldest pending save.
+// lag is the age of the oldest pending save. A save that has failed counts as one that hangs.
 func (q *saveQueue) lag(now Mono) Mono {
+	if q.failed {
+		return Never
+	}
 	if len(q.pending) == 0 {
 		return 0
 	}

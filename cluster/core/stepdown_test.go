@@ -66,17 +66,41 @@ func TestStopAcceptsWritesWhileItWaitsForAFullSync(t *testing.T) {
 	require.Zero(t, primary.pause)
 }
 
-// A late answer to the last renewal could otherwise revive the lease of a primary that has resumed writes.
-func TestYieldedPrimaryStaysPausedForAWholeLease(t *testing.T) {
-	n, primary, _ := sixWithData(t)
+func TestYieldedPrimaryStaysPausedUntilItHasASuccessor(t *testing.T) {
+	n, primary, replica := sixWithData(t)
 	primary.ok(Admin{Kind: AdminLeave})
 	n.until(Second, "yielded", primary.m.departure.pause.yielded)
 	refusal := primary.admin(Admin{Kind: AdminSetSlotMigrating, Slot: 1, Node: n.nodes[1].id.String()}).Err
 	require.Contains(t, refusal, "TRYAGAIN", "the paused stream could not carry the mark")
-	yieldedAt := primary.m.departure.pause.yieldedAt
 	n.until(3*Second, "resumed", func() bool { return primary.pause == 0 })
-	require.GreaterOrEqual(t, primary.m.now-yieldedAt, n.cfg.NodeTimeout)
+	require.True(t, replica.serves())
 	require.False(t, primary.serves())
+	require.Equal(t, []bus.NodeID{primary.id}, replica.m.myRec().Keepers, "the successor's files may be older")
+}
+
+func TestReleasedLeaseEndsBeforeTheVotersLearnOfIt(t *testing.T) {
+	n, primary, _ := sixWithData(t)
+	primary.ok(Admin{Kind: AdminLeave})
+	lastRenewal := primary.m.now
+	n.until(2*Second, "released", func() bool { return primary.m.departure.pause.released })
+	m := primary.m
+	require.LessOrEqual(t, m.lease.deadline(), m.now)
+	for i := range m.voters { // late answers
+		m.lease.countLeaseAck(i, lastRenewal, m.t())
+	}
+	m.lease.extendLease()
+	require.LessOrEqual(t, m.lease.deadline(), m.now)
+}
+
+// Such a replica would wait T/2 before it stands, and reads would fail meanwhile.
+func TestPrimaryKeepsItsLeaseUntilItExpiresBesideAnOlderReplica(t *testing.T) {
+	n, primary, replica := sixWithData(t)
+	replica.m.follow(func(r *bus.Row) { r.Flags &^= bus.RowFeatures6 })
+	n.run(Second)
+	primary.ok(Admin{Kind: AdminLeave})
+	n.run(quickSave + 200*Millisecond)
+	require.True(t, primary.m.lease.held)
+	n.until(3*Second, "the election", replica.serves)
 }
 
 // The replica has the last write of an earlier pause, but the running writes of this one have not ended.

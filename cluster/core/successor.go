@@ -30,74 +30,84 @@ func (d *departure) replicaPrecedesBus() bool {
 	return d.data.report.Attached > reached
 }
 
-// These obstacles do not prevent an offer, because the replica's request waits for their end.
+// fitness says whether a replica can succeed a primary that must leave, and otherwise why not.
+type fitness struct {
+	grade grade
+	why   string
+}
+
+// grade orders replicas from the best successor to the worst.
+type grade uint8
+
 const (
-	notJoinedYet = "the replica is not in the in-sync set yet"
-	diskStalled  = "the replica's disk is stalled"
+	fit        grade = iota
+	joining          // the replica's request for a handover waits until it is in the in-sync set
+	slowDisk         // the request waits for the replica's save; the disk may only be busy with a large file
+	catchingUp       // the obstacle may end by itself
+	ruledOut
 )
 
-// successorObstacle returns why the replica p is not fit to take over, or "". passes is true if the obstacle may end by itself.
-func (d *departure) successorObstacle(p *peer, rec *bus.Rec) (why string, passes bool) {
+// mayAsk reports whether the replica should ask for a handover that it is offered.
+func (f fitness) mayAsk() bool { return f.grade <= slowDisk }
+
+const notJoinedYet = "the replica is not in the in-sync set yet"
+
+// fitnessOf is the only definition of a fit replica. p may be this node.
+func (d *departure) fitnessOf(p *peer) fitness {
 	justConnected := p.linked && !p.marked() && (p.statAt <= p.closedAt || p.row.Life < p.boot)
+	reachable := justConnected || d.live.responsive(p.row.ID)
 	switch data := d.copies.copyOf(p); {
 	case p.row.Flags&bus.RowNoFailover != 0:
-		return "the replica has cluster-replica-no-failover set", false
-	case !justConnected && !d.live.responsive(p.row.ID):
-		return "the replica is unreachable", d.replicaPrecedesBus()
-	case justConnected, !d.live.reportsCopy(p, rec.Shard):
-		return "the replica has not reported its state yet", true
+		return fitness{ruledOut, "the replica has cluster-replica-no-failover set"}
+	case !reachable && d.replicaPrecedesBus():
+		return fitness{catchingUp, "the replica is unreachable"}
+	case !reachable:
+		return fitness{ruledOut, "the replica is unreachable"}
+	case justConnected, !d.live.reportsCopy(p, d.shard()):
+		return fitness{catchingUp, "the replica has not reported its state yet"}
 	case p.leaving():
-		return "the replica is shutting down", false
+		return fitness{ruledOut, "the replica is shutting down"}
 	case data.is(bus.StatCannotPersist):
-		return "the replica cannot write its data files", false
+		return fitness{ruledOut, "the replica cannot write its data files"}
 	case data.is(bus.StatLoading):
-		return "the replica is loading data", true
+		return fitness{catchingUp, "the replica is loading data"}
 	case data.is(bus.StatStuck):
-		return "the replica is stalled", true
+		return fitness{catchingUp, "the replica is stalled"}
 	case !data.is(bus.StatLinkUp) && !d.hasLastWrite(p), data.is(bus.StatStale | bus.StatDamaged):
-		return "the replica has not synchronized yet", true
-	case !rec.Has(d.members.incarnationOf(p)):
-		return notJoinedYet, true
+		return fitness{catchingUp, "the replica has not synchronized yet"}
 	case data.is(bus.StatSlowDisk):
-		return diskStalled, true
+		return fitness{slowDisk, "the replica's disk is stalled"}
+	case !d.chosen.myRec().Has(d.members.incarnationOf(p)):
+		return fitness{joining, notJoinedYet}
 	}
-	return "", false
+	return fitness{grade: fit}
 }
 
-// fitReplicas lists the replicas that have no obstacle.
 func (d *departure) fitReplicas() []*peer {
-	return slices.DeleteFunc(d.shardPeers(), func(p *peer) bool {
-		why, _ := d.successorObstacle(p, d.chosen.myRec())
-		return why != ""
-	})
+	return slices.DeleteFunc(d.shardPeers(), func(p *peer) bool { return d.fitnessOf(p).grade != fit })
 }
 
-// successors lists the replicas that could take this primary's shard, most advanced first. One with a stalled disk is listed only
-// if there is no other, because it may only be busy with a large file.
-func (d *departure) successors() (out []*peer) {
-	rec := d.chosen.rec(d.me.row.Shard)
-	if !d.office.leads(rec) || !d.lease.held {
+// successors lists the replicas that may be offered this primary's shard, most advanced first. One with a stalled disk is listed only
+// if there is no other.
+func (d *departure) successors() []*peer {
+	if !d.office.leads(d.chosen.myRec()) || !d.lease.held {
 		return nil
 	}
-	for _, p := range d.shardPeers() {
-		if why, _ := d.successorObstacle(p, rec); why == "" || why == notJoinedYet || why == diskStalled {
-			out = append(out, p)
-		}
+	all := slices.DeleteFunc(d.shardPeers(), func(p *peer) bool { return !d.fitnessOf(p).mayAsk() })
+	if healthy := slices.DeleteFunc(slices.Clone(all), func(p *peer) bool { return d.fitnessOf(p).grade == slowDisk }); len(healthy) > 0 {
+		all = healthy
 	}
-	stalled := func(p *peer) bool { return d.copies.copyOf(p).is(bus.StatSlowDisk) }
-	if healthy := slices.DeleteFunc(slices.Clone(out), stalled); len(healthy) > 0 {
-		out = healthy
-	}
-	slices.SortStableFunc(out, func(a, b *peer) int { return cmp.Compare(b.stat.Offset, a.stat.Offset) })
-	return out
+	slices.SortStableFunc(all, func(a, b *peer) int { return cmp.Compare(b.stat.Offset, a.stat.Offset) })
+	return all
 }
 
-// offerHandover invites a replica to take the shard. It reports whether there is one to invite.
-func (d *departure) offerHandover() bool {
-	all := d.successors()
-	if len(all) > 0 && d.now >= d.offer.nextAt {
-		d.out.send(all[d.offer.turn%len(all)].row.ID, &bus.Handover{Step: bus.HandoverOffer, Shard: d.me.row.Shard})
+// offerHandover invites a replica to take the shard, if an offer is due.
+func (d *departure) offerHandover() {
+	if d.now < d.offer.nextAt {
+		return
+	}
+	if all := d.successors(); len(all) > 0 {
+		d.out.send(all[d.offer.turn%len(all)].row.ID, &bus.Handover{Step: bus.HandoverOffer, Shard: d.shard()})
 		d.offer = offer{nextAt: d.now + d.retryEvery(), turn: d.offer.turn + 1}
 	}
-	return len(all) > 0
 }

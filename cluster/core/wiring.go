@@ -49,9 +49,8 @@ func newMachine(cfg Config, now Mono) *Machine {
 	m.plan = voterPlanner{env: e, members: members, live: live, chosen: chosen, owners: &m.owners, voter: &m.voter.voterState, exits: &m.exits.queue}
 	m.change = changer{env: e, members: members, live: live, chosen: chosen, voter: &m.voter, plan: &m.plan, out: out}
 	m.recovery = recovery{env: e, members: members, live: live, chosen: chosen, voter: &m.voter.voterState, out: out}
-	m.exits = exitWaits{env: e, members: members, live: live, chosen: chosen, data: &m.data, office: &m.office, lease: &m.lease,
-		inSync: &m.inSync, departure: &m.departure,
-		change: &m.change.changeState, plan: &m.plan, out: out}
+	m.exits = exitWaits{env: e, members: members, live: live, chosen: chosen, data: &m.data, inSync: &m.inSync,
+		departure: &m.departure, change: &m.change.changeState, plan: &m.plan, out: out}
 	return m
 }
 

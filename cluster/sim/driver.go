@@ -58,10 +58,14 @@ func (d driver) Save(save *core.Save) {
 	if !d.alive() {
 		return
 	}
-	if p.disk.full > w.now { // the agent stops and the process ends
+	if p.disk.full > w.now {
 		w.log("%s: no space left on device", p)
-		p.crash(keepStale, 0, false)
-		p.revive(p.disk.full-w.now+w.p.T/4, false)
+		w.at(0, func() {
+			if d.alive() {
+				p.input(core.Input{Kind: core.InSaveFailed})
+				d.exitAfterLeaving()
+			}
+		})
 		return
 	}
 	p.disk.write(save)
@@ -81,6 +85,18 @@ func (d driver) Save(save *core.Save) {
 			p.afterDisk(func() { d.saved(save, state) })
 		}
 	})
+}
+
+// exitAfterLeaving ends a process whose save has failed, as the agent does.
+func (d driver) exitAfterLeaving() {
+	switch p, w := d.p, d.p.w; {
+	case !d.alive():
+	case p.m.Leaving():
+		w.at(w.p.T/100, d.exitAfterLeaving)
+	default:
+		p.crash(keepStale, 0, false)
+		p.revive(max(p.disk.full-w.now, 0)+w.p.T/4, false)
+	}
 }
 
 // saved completes a save. state is what the machine held when the save began.

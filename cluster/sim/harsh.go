@@ -262,6 +262,7 @@ func (o operator) isolateWithLongerTimeout() {
 	if primary == nil {
 		return
 	}
+	w.run(2 * w.p.T) // a running change of the voters could inherit the long lease that the primary grants itself
 	primary.setTimeout(4 * w.p.T)
 	o.requireSteady(2*w.p.T, w.primaries())
 	o.cut(func(x, _ *proc) bool { return x == primary })

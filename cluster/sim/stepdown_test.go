@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/core"
 	"github.com/sextantdb/sextant/cluster/shard"
 )
@@ -119,11 +120,25 @@ func TestPrimaryThatHasYieldedServesAgainWithoutAFitReplica(t *testing.T) {
 	eachMode(t, threeShards, asCache(5*core.Second), func(t *testing.T, o operator) {
 		w, primary, replica := o.w, o.w.procs[0], o.w.procs[3]
 		hangStateSave(primary)
-		w.run(5*w.p.T + w.p.T/4)
-		require.False(t, primary.admitsWrites())
-		replica.kill(false)
+		w.tap = func(m *bus.Msg) {
+			if req, ok := m.Body.(*bus.LeaseReq); ok && req.Stat.Yielded {
+				w.tap = nil
+				w.at(0, func() { replica.kill(false) })
+			}
+		}
+		require.True(t, w.until(6*w.p.T, func() bool { return !replica.up }), w.dump())
 		require.True(t, w.until(w.p.T, func() bool { return primary.serves() && primary.admitsWrites() }), w.dump())
 		o.requireSteady(2*w.p.T, []*proc{primary})
+	})
+}
+
+func TestPrimaryWhoseSaveFailsIsReplacedAtOnce(t *testing.T) {
+	eachMode(t, threeShards, asCache(15*core.Second), func(t *testing.T, o operator) {
+		w, primary, replica := o.w, o.w.procs[0], o.w.procs[3]
+		primary.disk.full = w.now + 2*w.p.T
+		primary.admin(core.Admin{Kind: core.AdminSaveConfig})
+		require.True(t, w.until(core.Second, replica.serves), w.dump())
+		require.True(t, w.until(core.Second, func() bool { return !primary.up }), "the process ends")
 	})
 }
 
@@ -135,7 +150,7 @@ func TestReplicaTakesOverDuringTheFinalSave(t *testing.T) {
 	}{
 		"the replica's disk pauses": {true, 6 * s, 7 * s},
 		"it pauses for longer":      {true, 40 * s, 42 * s},
-		"SHUTDOWN NOW":              {false, 0, 24 * s},
+		"SHUTDOWN NOW":              {false, 0, 3 * s / 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			eachMode(t, threeShards, func(p *Params) { p.persistence, p.T = savePoints, 15*s }, func(t *testing.T, o operator) {
@@ -170,8 +185,8 @@ func TestCancelledStopServesAgainOrFollows(t *testing.T) {
 func TestStoppingPrimaryWithAHungDiskIsReplaced(t *testing.T) {
 	const s = core.Second
 	for name, tc := range map[string]struct{ timeout, stallAt, stallFor, within core.Mono }{
-		"replica keeps up":       {15 * s, 0, 0, 30 * s},
-		"the chart's timeout":    {5 * s, 0, 0, 10 * s},
+		"replica keeps up":       {15 * s, 0, 0, 4 * s},
+		"the chart's timeout":    {5 * s, 0, 0, 3 * s / 2},
 		"replica is behind":      {15 * s, 0, 40 * s, 70 * s},
 		"stall as a lease ends":  {15 * s, 15 * s, 25 * s, 70 * s},
 		"short timeout, a stall": {2 * s, 19 * s / 10, 6 * s, 16 * s},
