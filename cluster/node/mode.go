@@ -50,6 +50,8 @@ type mode interface {
 	ReplicaLogin(ctx context.Context, primary string) (user, password string)
 	// PrimaryOffset implements repl.Deps.PrimaryOffset.
 	PrimaryOffset() (offset int64, timeout time.Duration)
+	// Unleased implements repl.Deps.Unleased.
+	Unleased() bool
 
 	// Status.
 	View() *topology.View
@@ -96,6 +98,7 @@ func (standalone) NotReady() string                                   { return "
 func (standalone) HealthFields(func(name, value string))              {}
 func (standalone) BusConnections() int64                              { return 0 }
 func (standalone) PrimaryOffset() (int64, time.Duration)              { return 0, 0 }
+func (standalone) Unleased() bool                                     { return false }
 func (standalone) BusMemory() int64                                   { return 0 }
 
 func (standalone) ReplicaLogin(context.Context, string) (user, password string) { return "", "" }
