@@ -28,7 +28,7 @@ func TestWithoutFaults(t *testing.T) {
 	run("LongCommandsThroughTheEndpoint", testLongCommandsThroughTheEndpoint)
 	run("ScriptFlushReachesAllEntryNodes", testScriptFlushReachesAllEntryNodes)
 	run("RedirectedScriptsCountNoError", testRedirectedScriptsCountNoError)
-	run("HalfClosedWorkersGetTheirJob", testHalfClosedWorkersGetTheirJob)
+	run("HalfClosedWorkersLoseNoJob", testHalfClosedWorkersLoseNoJob)
 	run("WaitsForOrderAreCounted", testWaitsForOrderAreCounted)
 	run("ConcurrentChangesAreAllKept", testConcurrentChangesAreAllKept)
 	run("FullShardRunsScriptsThatFreeMemory", testFullShardRunsScriptsThatFreeMemory)

@@ -152,26 +152,29 @@ func TestOwnerLearnsOfADepartureWithTheEntryNode(t *testing.T) {
 	}
 }
 
-// testHalfClosedWorkersGetTheirJob allows for a busy machine: a pop that has not run within the limit is dropped without effect.
-func testHalfClosedWorkersGetTheirJob(t *testing.T, c *cluster) {
+// On the endpoint, a pop takes its job only if it runs before the node sees the end of the input. Either way, no job is lost.
+func testHalfClosedWorkersLoseNoJob(t *testing.T, c *cluster) {
 	const rounds = 20
 	for _, p := range pops {
 		for _, endpoint := range []*proc.Node{c.at(0), c.at(1)} {
-			answered := 0
 			for range rounds {
 				endpoint.Must("DEL", "a", "b")
 				require.Equal(t, "1", replyTo(endpoint, p.push))
 				reply := halfClose(t, endpoint, p.pop)()
 				if reply != "" {
 					require.Contains(t, reply, "job", p.pop)
-					answered++
 				}
 				require.Equal(t, reply == "", replyTo(endpoint, p.count) == "1", "%s: the reply is %q", p.pop, reply)
 			}
-			require.Greater(t, answered, rounds/2, p.pop)
 		}
 		c.at(1).Must("DEL", "a", "b")
 		require.Empty(t, halfClose(t, c.at(1), p.pop)(), "%s has no data", p.pop)
+	}
+
+	t.Log("a pop that cannot block gets the job, and so does a blocking pop on the owner's client port, as in Redis")
+	for pop, port := range map[string]*proc.Node{"RPOP b": c.at(1), "BRPOP b 0": c.Nodes[0]} {
+		require.Equal(t, "1", replyTo(port, "LPUSH b job"))
+		require.Contains(t, halfClose(t, port, pop)(), "job", pop)
 	}
 }
 
