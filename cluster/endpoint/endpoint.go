@@ -72,8 +72,6 @@ type Deps struct {
 	AwaitDelivery func(ready func())
 	// FetchCounts calls ready on another goroutine, when this node has the subscriber counts for the messages that it may publish.
 	FetchCounts func(ready func())
-	// ShardChannels returns the shard channels with subscribers on this node, including those that wait for their confirmation.
-	ShardChannels func() []string
 	// Script returns the text of a script in this node's own cache.
 	Script func(digest []byte) (body string, cached bool)
 	// CopyingScripts reports whether this node has just started, and may still get scripts from other members. ScriptsCopied follows.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp/channel"
 	"github.com/sextantdb/sextant/resp/forwarding"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -83,7 +84,7 @@ func (e *Endpoint) runAnnouncer() {
 // narrowAnnouncement drops the slots that have neither subscribers nor recent claims.
 func (e *Endpoint) narrowAnnouncement() {
 	var subscribed, kept slot.Set
-	for _, name := range e.deps.ShardChannels() {
+	for _, name := range e.disp.Channels().Matching(channel.Shard, nil) {
 		subscribed.Add(slot.OfString(name))
 	}
 	m := &e.announcer.mu

@@ -24,7 +24,7 @@ func TestWithoutFaults(t *testing.T) {
 	run("FirstMessageCountsSubscribersThatWereNotReported", testFirstMessageCountsSubscribersThatWereNotReported)
 	run("MessagesOfOneClientArriveInOrder", testMessagesOfOneClientArriveInOrder)
 	run("PipelinedSubscribersAreCounted", testPipelinedSubscribersAreCounted)
-	run("ConfirmedShardSubscribersAreCounted", testConfirmedShardSubscribersAreCounted)
+	run("ConfirmedShardSubscribersGetTheNextMessage", testConfirmedShardSubscribersGetTheNextMessage)
 	run("LongCommandsThroughTheEndpoint", testLongCommandsThroughTheEndpoint)
 	run("ScriptFlushReachesAllEntryNodes", testScriptFlushReachesAllEntryNodes)
 	run("RedirectedScriptsCountNoError", testRedirectedScriptsCountNoError)

@@ -50,7 +50,10 @@ func testPipelinedSubscribersAreCounted(t *testing.T, c *cluster) {
 			require.NoError(t, err)
 		}
 		for i := channels - 1; i >= 0; i -= 7 {
-			require.Equal(t, "1", ask(t, publisher, publish, fmt.Sprint(command, i), "x"), command)
+			count := ask(t, publisher, publish, fmt.Sprint(command, i), "x")
+			if publish == "PUBLISH" { // the count of SPUBLISH can lag
+				require.Equal(t, "1", count, command)
+			}
 			message, err := subscriber.Receive()
 			require.NoError(t, err)
 			require.Contains(t, proc.Text(message), fmt.Sprint(command, i, " x"))
@@ -60,12 +63,16 @@ func testPipelinedSubscribersAreCounted(t *testing.T, c *cluster) {
 	}
 }
 
-func testConfirmedShardSubscribersAreCounted(t *testing.T, c *cluster) {
-	publisher := c.at(0).Dial()
-	for i := range 30 {
-		subscriber, name := c.at(0).Dial(), fmt.Sprintf("{%c}confirmed%d", "abc"[i%3], i)
+func testConfirmedShardSubscribersGetTheNextMessage(t *testing.T, c *cluster) {
+	for i := range 36 {
+		subscriber, publisher := c.at(0).Dial(), c.at(i/3%3)
+		name := fmt.Sprintf("{%c}confirmed%d", "abc"[i%3], i)
 		require.Contains(t, ask(t, subscriber, "SSUBSCRIBE", name), name)
-		require.Equal(t, "1", ask(t, publisher, "SPUBLISH", name, "x"), name)
+		publisher.Must("SPUBLISH", name, "first")
+		message, err := subscriber.Receive()
+		require.NoError(t, err)
+		require.Equal(t, "[smessage "+name+" first]", proc.Text(message))
+		publisher.AwaitReply("1", "SPUBLISH", name, "later")
 		require.NoError(t, subscriber.Close())
 	}
 }

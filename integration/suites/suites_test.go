@@ -93,6 +93,10 @@ func redisPy(markers string) []string {
 		"test_invalidation_burst_during_a_blocking_command",     // expects a pop's reply to follow the invalidations of other shards
 		"test_vsim_with_filter",                                 // expects an approximate search of random vectors to miss
 		"(test_slowlog_get and not limit)",                      // expects an order among the entries of several shards within one second
+		// These expect SPUBLISH to count a subscriber at once. On the endpoint, the count can lag.
+		"((test_published_message_to_shard_channel or shard_channel_message_handler) and not cluster)",
+		"test_push_handler_sharded_pubsub",
+		"test_get_sharded_message_reads_shard_channel_messages",
 	}, " or ")
 	return append(arguments, "--ignore=tests/maint_notifications", "-k", "not ("+random+")")
 }

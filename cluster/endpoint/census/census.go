@@ -2,8 +2,8 @@
 // without waiting for another node. It has no part in delivering messages.
 //
 // A node sends all its counts over each new bus connection, and then the changes in the topics that the peer needs. A peer needs a
-// topic while endpoint clients may publish to it there, so subscriptions cause no traffic otherwise. An endpoint client's subscription
-// is confirmed after those peers have acknowledged its count. Other changes reach them one network delay later.
+// topic while endpoint clients may publish to it there, so subscriptions cause no traffic otherwise. An endpoint client's SUBSCRIBE or
+// PSUBSCRIBE is confirmed after those peers have acknowledged its count. Other changes reach them one network delay later.
 package census
 
 import (

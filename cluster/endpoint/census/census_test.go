@@ -138,14 +138,3 @@ func FuzzPatternCounts(f *testing.F) {
 		require.Equal(t, want, c.Remote(name, false))
 	})
 }
-
-// The endpoint would otherwise stop announcing the slot of a subscriber whose event loop is busy.
-func TestShardChannelsIncludeUnconfirmedSubscriptions(t *testing.T) {
-	c := New(end{connection: new(connection)}, channel.New(nil))
-	names := [][]byte{[]byte("orders")}
-	c.Claim(channel.Channel, [][]byte{[]byte("news")})
-	c.Claim(channel.Shard, names)
-	require.Equal(t, []string{"orders"}, c.ShardChannels())
-	c.Release(channel.Shard, names)
-	require.Empty(t, c.ShardChannels())
-}

@@ -117,18 +117,6 @@ func (c *Census) subscriptions() (all []subscription) {
 	return all
 }
 
-// ShardChannels returns the shard channels that have a subscriber on this node, or a client that waits for its confirmation.
-func (c *Census) ShardChannels() (names []string) {
-	c.inbox.Lock()
-	for s := range c.inbox.claims {
-		if s.kind == channel.Shard {
-			names = append(names, s.name)
-		}
-	}
-	c.inbox.Unlock()
-	return append(names, c.local.Matching(channel.Shard, nil)...) // last, because a client joins before it releases its claim
-}
-
 // peer is the sender's state for one connection. At most one update is unanswered, so updates coalesce under load.
 type peer struct {
 	serial   uint64

@@ -114,22 +114,6 @@ func namesAhead(c *command.Ctx) map[channel.Kind][][]byte {
 	return ahead
 }
 
-// waitsForShardCount reports whether an SSUBSCRIBE waits until the other nodes count it. Delivery does not need that wait, so it
-// must not delay a later request.
-func waitsForShardCount(c *command.Ctx) bool {
-	if !c.Sess.Endpoint() {
-		return false
-	}
-	last := true
-	if c.Conn != nil {
-		c.Conn.PeekRequests(func([][]byte) bool {
-			last = false
-			return false
-		})
-	}
-	return last
-}
-
 // joinInCluster subscribes once the other nodes know of names.
 func (f *family) joinInCluster(c *command.Ctx, s *channel.Subscriber, k channel.Kind, names [][]byte) {
 	sess, conn := c.Sess, c.Conn

@@ -120,10 +120,12 @@ func TestPipelineOfSubscriptionsWaitsOnce(t *testing.T) {
 }
 
 // A websocket server joins and leaves rooms faster than one round trip between the nodes.
-func TestOnlyTheLastShardSubscriptionWaits(t *testing.T) {
-	o, _ := pipeline(t, "SSUBSCRIBE a\r\nSUNSUBSCRIBE a\r\nSSUBSCRIBE b\r\nPING\r\nSSUBSCRIBE c\r\n")
-	<-o.waits
-	require.Equal(t, map[string]int{"c": 1}, o.claimed())
+func TestShardSubscriptionDoesNotWaitForItsCount(t *testing.T) {
+	o, conn := pipeline(t, "SSUBSCRIBE a\r\n")
+	for lines := bufio.NewScanner(conn); lines.Text() != ":1"; {
+		require.True(t, lines.Scan())
+	}
+	require.Empty(t, o.waits)
 }
 
 func TestOtherCommandEndsTheLookahead(t *testing.T) {

@@ -25,7 +25,7 @@ type Deps struct {
 	// Others carries messages to the other nodes of a cluster; nil outside of one, where the
 	// replication stream does it.
 	Others Others
-	// EndpointOthers replaces Others for the subscriptions of endpoint clients, including those to shard channels. It is set with Others.
+	// EndpointOthers replaces Others for the subscriptions of endpoint clients. It is set with Others.
 	EndpointOthers EndpointOthers
 }
 
@@ -181,7 +181,7 @@ func (f *family) subscribe(k channel.Kind) func(*command.Ctx) {
 			c.Fail(command.ErrClientState)
 			return
 		}
-		if f.Others == nil || k == channel.Shard && !waitsForShardCount(c) {
+		if f.Others == nil || k == channel.Shard {
 			join(s, k, names, c.Sess, c.Conn, c.Out)
 			return
 		}

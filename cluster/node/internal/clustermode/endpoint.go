@@ -42,7 +42,6 @@ func newEndpoint(
 		Silence:       func(id bus.NodeID) (time.Duration, bool) { return a.Silence(id) },
 		Ping:          func(id bus.NodeID) { a.Ping(id) },
 		AwaitDelivery: func(ready func()) { relay().receipts.AwaitDelivery(ready) },
-		ShardChannels: func() []string { return relay().census.ShardChannels() },
 		FetchCounts: func(ready func()) {
 			e.Spawn(func() {
 				relay().census.Prepare(a.View().MyShardOwns)

@@ -112,8 +112,7 @@ func (k *KeyspaceFanout) Vanished(kind channel.Kind, name string) {
 	}
 }
 
-// endpointOthers confirms a subscription when both fan-outs and the census have announced it. Shard channels need only the census,
-// because the endpoint announces their slots itself.
+// endpointOthers confirms a subscription when both fan-outs and the census have announced it.
 type endpointOthers struct {
 	*fanout.Fanout
 	keyspace *KeyspaceFanout
@@ -127,9 +126,6 @@ func eventNames(kind channel.Kind, names [][]byte) [][]byte {
 }
 
 func (o endpointOthers) Claim(kind channel.Kind, names [][]byte) func(ready func()) {
-	if kind == channel.Shard {
-		return o.census.Claim(kind, names)
-	}
 	messages, events := o.Fanout.Claim(kind, names), o.keyspace.Claim(kind, eventNames(kind, names))
 	return awaitBoth(o.census.Claim(kind, names), awaitBoth(messages, events))
 }
@@ -146,8 +142,6 @@ func awaitBoth(first, second func(ready func())) func(ready func()) {
 
 func (o endpointOthers) Release(kind channel.Kind, names [][]byte) {
 	o.census.Release(kind, names)
-	if kind != channel.Shard {
-		o.Fanout.Release(kind, names)
-		o.keyspace.Release(kind, eventNames(kind, names))
-	}
+	o.Fanout.Release(kind, names)
+	o.keyspace.Release(kind, eventNames(kind, names))
 }
