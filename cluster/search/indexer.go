@@ -135,7 +135,9 @@ func (n *indexer) replaceLocked(c catalog.Catalog, empty bool) {
 
 func (n *indexer) newIndex(def *catalog.Index, rebuild bool) *index {
 	x := &index{Index: ft.NewIndex(def.Definition), def: def, rebuild: rebuild, built: make(chan struct{}), rounds: make(chan struct{}, maxRounds)}
-	x.queue = queue{def: def.Definition, throttle: &n.throttle, total: &n.memory, wake: make(chan struct{}, 1), closed: make(chan struct{})}
+	x.queue = queue{
+		def: def.Definition, store: n.deps.Store, throttle: &n.throttle, total: &n.memory, wake: make(chan struct{}, 1), closed: make(chan struct{}),
+	}
 	x.StartBuild(n.pool)
 	go n.work(x) // it does not use the store, so the node need not wait for it
 	return x
@@ -176,15 +178,19 @@ func accepts(def *catalog.Index, t value.Type) bool {
 	return def.JSON && t == value.JSON || !def.JSON && t == value.Hash
 }
 
+// slotOf returns the slot under which the indexes keep a key. REQUIRES: its stripe is held.
+func (n *indexer) slotOf(key []byte) slot.Slot {
+	if !n.clustered {
+		return 0
+	}
+	return n.deps.Store.Slot(key)
+}
+
 // put returns the task that indexes a key. REQUIRES: its stripe is held.
 func (n *indexer) put(x *index, e store.Entry) task {
-	var at slot.Slot
-	if n.clustered {
-		at = n.deps.Store.Slot(e.Key())
-	}
-	doc := new(ft.Document)
-	x.def.Extract(doc, e.Key(), at, sourceOf(e, 0))
-	return task{doc: doc}
+	t := task{doc: new(ft.Document), slot: n.slotOf(e.Key())}
+	x.def.Extract(t.doc, e.Key(), t.slot, sourceOf(e, 0))
+	return t
 }
 
 func (n *indexer) note(db int, key []byte, e *store.Entry) {
@@ -195,7 +201,7 @@ func (n *indexer) note(db int, key []byte, e *store.Entry) {
 		if e != nil && accepts(x.def, e.Type()) {
 			x.queue.push(n.put(x, *e))
 		} else {
-			x.queue.push(task{key: append([]byte(nil), key...), removed: e == nil})
+			x.queue.push(task{key: append([]byte(nil), key...), slot: n.slotOf(key), removed: e == nil})
 		}
 	}
 }

@@ -39,8 +39,10 @@ type rig struct {
 	evicts      atomic.Bool
 }
 
-func newRig(t *testing.T) *rig {
-	keys, err := store.New(store.Options{NoSlots: true})
+func newRig(t *testing.T) *rig { return newRigOf(t, store.Options{NoSlots: true}) }
+
+func newRigOf(t *testing.T, options store.Options) *rig {
+	keys, err := store.New(options)
 	require.NoError(t, err)
 	r, limits := &rig{t: t, policy: store.NoEviction, graphs: filepath.Join(t.TempDir(), "graphs")}, value.DefaultLimits()
 	r.working.Store(minQueryBytes)
@@ -82,7 +84,12 @@ func (r *rig) await(holds func() bool) { require.Eventually(r.t, holds, time.Min
 
 func (r *rig) stopWorker(x *index) (resume func()) {
 	ctx, resume := context.WithCancel(r.t.Context())
-	x.queue.push(task{run: func() { <-ctx.Done() }})
+	stopped := make(chan struct{})
+	x.queue.push(task{run: func() {
+		close(stopped)
+		<-ctx.Done()
+	}})
+	<-stopped
 	return resume
 }
 

@@ -90,8 +90,8 @@ func (q *question) parse(d *ft.Definition) (err error) {
 	return err
 }
 
-// awaitIndex returns x or its predecessor, once it has all earlier writes.
-func (c *call) awaitIndex(x *index, q *question) (*index, error) {
+// awaitIndex returns x or its predecessor, once it has all earlier writes to the slots. nil stands for all slots.
+func (c *call) awaitIndex(x *index, q *question, slots *slot.Set) (*index, error) {
 	n := c.s.indexer
 	if c.txn != nil {
 		c.txn.ReportKeys()
@@ -99,7 +99,7 @@ func (c *call) awaitIndex(x *index, q *question) (*index, error) {
 	// A predecessor cannot list the keys, because it also has those with an invalid value in an added field.
 	old := x.predecessor.Load()
 	if old != nil && q.Op != opKeys && !n.isSmall() && !slices.ContainsFunc(x.def.Fields[len(old.def.Fields):], q.mayUse) {
-		if err := old.queue.drain(c.ctx); err != errRedefined {
+		if err := old.queue.awaitWrites(c.ctx, slots); err != errRedefined {
 			return old, err
 		}
 	}
@@ -117,7 +117,7 @@ func (c *call) awaitIndex(x *index, q *question) (*index, error) {
 	}
 	switch {
 	case x.isBuilt() || q.Op == opInfo && !x.rebuild && (!n.isSmall() || n.stalled.Load()):
-		return x, x.queue.drain(c.ctx)
+		return x, x.queue.awaitWrites(c.ctx, slots)
 	case n.stalled.Load():
 		return nil, errIndexMemory
 	}
@@ -161,7 +161,7 @@ func (c *call) answer(q *question, sc ft.Scope, p *part) error {
 	if latest == nil {
 		return errRedefined
 	}
-	x, err := c.awaitIndex(latest, q)
+	x, err := c.awaitIndex(latest, q, sc.Slots)
 	if err != nil {
 		return err
 	}

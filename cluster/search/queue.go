@@ -2,10 +2,13 @@ package search
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/sextantdb/sextant/cluster/search/ft"
+	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 const (
@@ -20,8 +23,14 @@ type task struct {
 	key []byte
 	run func()
 
-	removed bool // the key is gone, so it may have been evicted
-	scanned bool // the document comes from a scan
+	slot    slot.Slot // of the key; 0 on a standalone server
+	removed bool      // the key is gone, so it may have been evicted
+	scanned bool      // the document comes from a scan
+}
+
+// writesTo reports whether the task changes a key in one of the slots. nil stands for all slots.
+func (t *task) writesTo(slots *slot.Set) bool {
+	return t.run == nil && (slots == nil || slots.Has(t.slot))
 }
 
 // load sums tasks.
@@ -57,20 +66,26 @@ type memory struct {
 	queued  atomic.Int64 // leaves out deletions, because an eviction must not add to the memory in use
 }
 
-// queue passes the tasks of one index to its worker in order, and keeps the index's share of the memory totals.
+// queue passes the tasks of one index to its worker, and keeps the index's share of the memory totals. The writes that a query waits
+// for overtake those to other slots, but the writes to one key always keep their order.
 type queue struct {
 	// Immutable.
 	def      *ft.Definition
+	store    *store.Store
 	throttle *throttle
 	total    *memory
 	wake     chan struct{} // capacity 1
 	closed   chan struct{} // closed under mu
 
 	average atomic.Int64 // bytes of the index for each document; written under mu
+	// groupsEpoch is a Store.GroupsEpoch such that the index has all tasks from the changes of the key groups up to it.
+	groupsEpoch atomic.Uint32
 
 	mu          sync.Mutex // guards the fields below
+	taken       []task     // the worker's current batch
+	awaited     []task     // queries wait for these, so the worker takes them first
 	tasks       []task
-	load        // includes the tasks that the worker has taken and not finished
+	load        // of all three lists
 	size        indexSize
 	reservation reservation
 	counted     struct{ index, queued int64 } // its share of total
@@ -148,13 +163,79 @@ func (q *queue) idle() bool {
 	return q.weight == 0 && !isClosed(q.closed)
 }
 
-// drain waits for the tasks that are queued now. The caller may hold stripes.
+// drain waits for all tasks that are queued now. The caller may hold stripes.
 func (q *queue) drain(ctx context.Context) error {
 	if q.idle() {
 		return nil
 	}
 	done := make(chan struct{})
 	q.push(task{run: func() { close(done) }})
+	return q.wait(ctx, done)
+}
+
+// awaitWrites waits for the writes to some slots that are queued now. If slots is nil, it waits for all writes, and the caller may
+// hold stripes.
+func (q *queue) awaitWrites(ctx context.Context, slots *slot.Set) error {
+	if slots == nil || !q.regrouped() {
+		return q.wait(ctx, q.expedite(slots))
+	}
+	var t store.Txn
+	t.Begin(q.store, 0, 0) // a change of the key groups holds all stripes until it has queued its tasks
+	epoch := q.store.GroupsEpoch()
+	t.End()
+	err := q.wait(ctx, q.expedite(nil))
+	if err == nil {
+		q.groupsEpoch.Store(epoch)
+	}
+	return err
+}
+
+// regrouped reports whether a change of the key groups may have left one key under two slots in the queue and the index.
+func (q *queue) regrouped() bool { return q.groupsEpoch.Load() != q.store.GroupsEpoch() }
+
+// expedite moves the writes to some slots ahead of the other writes. It returns a channel that is closed when the index has them, or nil
+// if there are none.
+func (q *queue) expedite(slots *slot.Set) <-chan struct{} {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.regrouped() { // under mu, because the groups can change at any time
+		slots = nil
+	}
+	needed := func(t task) bool { return t.writesTo(slots) }
+	if !slices.ContainsFunc(q.taken, needed) && !slices.ContainsFunc(q.awaited, needed) && !slices.ContainsFunc(q.tasks, needed) {
+		return nil
+	}
+	overtaken := q.tasks[:0]
+	for _, t := range q.tasks {
+		keepsPlace := t.run != nil && len(overtaken) == 0 // so that a stream of queries cannot starve it
+		if needed(t) || keepsPlace {
+			q.awaited = append(q.awaited, t)
+		} else {
+			overtaken = append(overtaken, t)
+		}
+	}
+	clear(q.tasks[len(overtaken):])
+	q.tasks = overtaken
+	done := make(chan struct{})
+	marker := task{run: func() { close(done) }}
+	q.awaited = append(q.awaited, marker)
+	q.add(&marker, 1)
+	signal(q.wake)
+	return done
+}
+
+// isAwaited reports whether a query waits for the worker.
+func (q *queue) isAwaited() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.awaited) > 0
+}
+
+// wait returns when done is closed, or at once if it is nil. It fails if the queue is closed.
+func (q *queue) wait(ctx context.Context, done <-chan struct{}) error {
+	if done == nil && !isClosed(q.closed) {
+		return nil
+	}
 	select {
 	case <-done:
 		return nil
@@ -165,18 +246,25 @@ func (q *queue) drain(ctx context.Context) error {
 	}
 }
 
-// take appends the oldest tasks to batch, up to its capacity.
+// take appends the oldest tasks to batch, up to its capacity. While a query waits, it takes only awaited tasks.
 func (q *queue) take(batch []task) []task {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	n := min(len(q.tasks), cap(batch)-len(batch))
-	batch = append(batch, q.tasks[:n]...)
-	clear(q.tasks[:n])
-	q.tasks = q.tasks[n:]
-	if len(q.tasks) == 0 {
-		q.tasks = nil
+	list := &q.tasks
+	if len(q.awaited) > 0 {
+		list = &q.awaited
 	}
-	return batch
+	n := min(len(*list), cap(batch)-len(batch))
+	q.taken = append(batch, (*list)[:n]...)
+	clear((*list)[:n])
+	*list = (*list)[n:]
+	if len(*list) == 0 {
+		*list = nil
+	}
+	if len(q.awaited)+len(q.tasks) > 0 { // the worker must not sleep after a short batch
+		signal(q.wake)
+	}
+	return q.taken
 }
 
 // finish releases tasks from take, and records the size that the index has after them.
@@ -184,6 +272,7 @@ func (q *queue) finish(tasks []task, size indexSize) {
 	defer clear(tasks)
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.taken = nil
 	if !isClosed(q.closed) {
 		for i := range tasks {
 			q.add(&tasks[i], -1)
@@ -199,7 +288,8 @@ func (q *queue) close() {
 	defer q.mu.Unlock()
 	if !isClosed(q.closed) {
 		close(q.closed)
-		q.tasks, q.load, q.size, q.reservation = nil, load{}, indexSize{}, reservation{}
+		q.taken, q.awaited, q.tasks = nil, nil, nil
+		q.load, q.size, q.reservation = load{}, indexSize{}, reservation{}
 		q.publishLocked()
 	}
 }

@@ -139,7 +139,9 @@ func pace(ctx context.Context, indexes []*index, weight int64) int64 {
 func (n *indexer) offer(indexes []*index, e store.Entry) (weight int64) {
 	for _, x := range indexes {
 		if accepts(x.def, e.Type()) && x.def.Covers(e.Key()) {
-			weight += x.queue.push(task{doc: n.put(x, e).doc, scanned: true})
+			t := n.put(x, e)
+			t.scanned = true
+			weight += x.queue.push(t)
 		}
 	}
 	return weight

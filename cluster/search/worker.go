@@ -87,9 +87,11 @@ func (n *indexer) perform(x *index, t task) {
 	}
 }
 
-// maintain takes one step, and reports whether more work may remain. The step is short while tasks keep arriving.
+// maintain takes one step, and reports whether more work may remain. The step is short while tasks keep arriving, and links no
+// vectors while a query waits.
 func (x *index) maintain(busy bool) bool {
-	if !busy {
+	awaited := x.queue.isAwaited()
+	if !busy && !awaited {
 		x.sinceCompaction = 0
 		return x.Maintain()
 	}
@@ -97,5 +99,5 @@ func (x *index) maintain(busy bool) bool {
 		x.sinceCompaction = 0
 		x.Compact()
 	}
-	return x.MaintainBriefly()
+	return awaited || x.MaintainBriefly()
 }
