@@ -109,3 +109,49 @@ func TestSortedCursorDeliversAnUpdatedDocumentOnce(t *testing.T) {
 	require.True(t, slices.Equal(want, got), "%d rows", len(got))
 	require.Zero(t, r.QueryBytes())
 }
+
+func TestSortedCursorDeliversDocumentsThatMoveBeforeItsPosition(t *testing.T) {
+	const documents = 1000
+	for steps, rows := range map[string]int{
+		"SORTBY 2 @n DESC": documents, "SORTBY 2 @n DESC MAX 1000": documents, "SORTBY 2 @n DESC MAX 990": 990,
+		"SORTBY 2 @n DESC LIMIT 5 2000": documents - 5, "APPLY -@n AS m SORTBY 1 @m APPLY @m*2 AS twice": documents,
+	} {
+		r := newRig(t)
+		r.want("FT.CREATE a SCHEMA n NUMERIC SORTABLE", "OK")
+		for i := range documents {
+			r.want(fmt.Sprint("HSET a", i, " n ", i), ":1")
+		}
+		got, id := r.page("FT.AGGREGATE a * LOAD 1 @__key " + steps + " WITHCURSOR COUNT 30")
+		for i := 0; id != 0; i++ {
+			r.want(fmt.Sprint("HSET a", i, " n ", documents+i), ":0")
+			var keys []string
+			keys, id = r.page(fmt.Sprint("FT.CURSOR READ a ", id))
+			got = append(got, keys...)
+		}
+		require.Equal(t, rows, len(got), steps)
+		slices.Sort(got)
+		require.Equal(t, rows, len(slices.Compact(got)), steps)
+		require.Zero(t, r.QueryBytes())
+	}
+}
+
+func TestOneReadSweepsOnlyAPartOfALargeResult(t *testing.T) {
+	r := newRig(t)
+	r.limit.Store(minQueryBytes)
+	r.create("a")
+	for i := range 1500 {
+		r.want(fmt.Sprint("HSET a", i, " t oak pad ", strings.Repeat("x", 4000)), ":2")
+	}
+	keys, id := r.page("FT.AGGREGATE a * LOAD 2 @__key @pad SORTBY 1 @t WITHCURSOR")
+	emptyPages := 0
+	for id != 0 {
+		var more []string
+		more, id = r.page(fmt.Sprint("FT.CURSOR READ a ", id))
+		if len(more) == 0 {
+			emptyPages++
+		}
+		keys = append(keys, more...)
+	}
+	require.Equal(t, 1500, len(keys))
+	require.Greater(t, emptyPages, 1)
+}

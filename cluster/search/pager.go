@@ -17,6 +17,8 @@ const (
 	firstWindowRows = 4096
 	// A page ends before its COUNT at 1/pageShare of the memory for queries.
 	pageShare = 4
+	// maxSweepWindows bounds the time of one read during a sweep, which may find no row in the whole result. See ft.Stream.
+	maxSweepWindows = 4
 
 	errCursorRedefined resp.Error = "ERR The index has changed since the cursor was opened"
 )
@@ -31,6 +33,8 @@ type pager struct {
 	// minRows is the least that a sorted window asks of each shard. A window costs a pass over all matches, so each doubles the
 	// last. The first covers only a page, so that a new cursor is small.
 	minRows int
+	// fittingRows is the limit of maxRows for rows of the size that was last measured, or 0 before that.
+	fittingRows int
 }
 
 // bytes estimates the memory of the pager without the rows. The parsed command holds further copies of the arguments.
@@ -82,10 +86,23 @@ func (p *pager) resume(def *catalog.Index, reader *client) error {
 	return nil
 }
 
-// fetchPage fetches windows until the cursor has more than a page of rows, or all of them. If memory is short, it settles for fewer.
-// After an error the cursor has lost no row.
+// nextQuestion returns the question for the stream's current pass, without a window.
+func (p *pager) nextQuestion() (q question, err error) {
+	q = p.question
+	if p.stream.Sweeping() {
+		q.args = q.request.UnsortedArgs(q.args)
+		err = q.parse(p.def.Definition)
+	}
+	return q, err
+}
+
+// fetchPage fetches windows until the cursor has more than a page of rows, or all of them. If memory is short or a sweep is long, it
+// settles for fewer. After an error the cursor has lost no row.
 func (c *call) fetchPage(k *cursor) error {
-	for k.pager != nil && k.answer.Len() <= k.page {
+	for sweeps := 0; k.pager != nil && k.answer.Len() <= k.page && sweeps < maxSweepWindows; {
+		if k.pager.stream.Sweeping() {
+			sweeps++
+		}
 		held := k.answer.Bytes()
 		if held >= c.s.queryLimit()/pageShare || held >= smallQueryBytes && c.s.deps.WorkingRoom() < 0 {
 			break
@@ -121,7 +138,10 @@ func (c *call) fetchWindow(p *pager, wanted int) (rows int, err error) {
 	if c.s.cluster != nil {
 		shards = max(c.s.cluster.View().Size, 1)
 	}
-	q := p.question
+	q, err := p.nextQuestion()
+	if err != nil {
+		return 0, err
+	}
 	if shards > 1 {
 		wanted = (wanted+wanted/4)/shards + 8
 	}
@@ -136,15 +156,18 @@ func (c *call) fetchWindow(p *pager, wanted int) (rows int, err error) {
 		return w.Rows, err
 	}
 	c.budget.release() // Add counts the rows that it keeps
-	if err = p.stream.Add(w, results, c.scope()); err != nil {
+	if err = p.stream.Add(q.request, w, results, c.scope()); err != nil {
 		return w.Rows, err
 	}
 	if n := int64(p.stream.Len()); n > 0 {
 		fitting := min(c.s.queryLimit()/windowShare, maxWindowBytes) * n / p.stream.Bytes() / int64(shards)
-		p.maxRows = max(min(2*p.maxRows, int(fitting)), 1)
+		p.fittingRows = max(int(fitting), 1)
 		if q.request.Sorted() {
 			p.minRows = 2 * w.Rows
 		}
+	}
+	if p.fittingRows > 0 {
+		p.maxRows = min(2*p.maxRows, p.fittingRows)
 	}
 	return w.Rows, nil
 }

@@ -26,6 +26,8 @@ type Request struct {
 	sources []int // the columns that are not computed
 	phases  []*phase
 	layout  layout
+	// afterSorts has the number of arguments that follow each SORTBY step of FT.AGGREGATE.
+	afterSorts []int
 }
 
 // NeedsStats reports whether the answer depends on Stats.

@@ -63,6 +63,7 @@ func (p *planner) parseStep() bool {
 		if p.accept("MAX") {
 			p.limit(0, cmp.Or(p.integer(0, math.MaxInt), unlimited))
 		}
+		p.r.afterSorts = append(p.r.afterSorts, len(p.rest))
 	case "LIMIT":
 		p.limit(p.page())
 	default:

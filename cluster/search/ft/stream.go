@@ -26,6 +26,16 @@ func (r *Request) Streams() bool {
 // Sorted reports whether the shards order the rows by anything but their keys. Each window then examines all matches.
 func (r *Request) Sorted() bool { return len(r.phases[0].order) > 0 }
 
+// UnsortedArgs changes the arguments from which r was parsed into those of a command that has the same rows and columns, but in the
+// order of the keys. It keeps each SORTBY, which can add columns, and cancels its order with an empty one.
+func (r *Request) UnsortedArgs(args [][]byte) [][]byte {
+	args = slices.Clone(args)
+	for _, following := range r.afterSorts {
+		args = slices.Insert(args, len(args)-following, []byte("SORTBY"), []byte("0"))
+	}
+	return args
+}
+
 // QueryBytes estimates the memory of the parsed query.
 func (r *Request) QueryBytes() int64 { return int64(r.nodes) * int64(unsafe.Sizeof(node{})+64) }
 
@@ -45,6 +55,9 @@ func (r *Request) Within(w Window) (*Request, error) {
 
 // Stream produces the answer of a request in batches. Between them it keeps a position in the order of the rows, and the shards keep
 // nothing, so slots may move and primaries may change. It delivers a document at most once. It is not safe for concurrent use.
+//
+// A write can move a document's sort key to a part of the order that the stream has passed. A sorted stream therefore ends with a
+// sweep: a second pass in the order of the keys, which no write changes, for the documents that it has not delivered.
 type Stream struct {
 	*Answer // the rows that have been fetched and not written
 	request *Request
@@ -54,6 +67,8 @@ type Stream struct {
 	seed   maphash.Seed
 	limits []limit
 	done   bool
+	// sweeping says that the sorted pass has ended, so that after is a position in the order of the keys.
+	sweeping bool
 }
 
 // limit is the rest of a phase's LIMIT.
@@ -71,6 +86,9 @@ func NewStream(r *Request) *Stream {
 // Done reports whether all rows have been fetched.
 func (s *Stream) Done() bool { return s.done }
 
+// Sweeping reports whether the next windows belong to the command of Request.UnsortedArgs.
+func (s *Stream) Sweeping() bool { return s.sweeping }
+
 // PositionBytes is the memory of the stream apart from its rows.
 func (s *Stream) PositionBytes() int64 { return int64(cap(s.after) + 8*cap(s.seen) + 16*len(s.limits)) }
 
@@ -83,23 +101,29 @@ func (s *Stream) Replan(r *Request) bool {
 	return ok
 }
 
-// Next returns the next window. It asks each shard for the wanted rows and those that a LIMIT skips, up to most.
+// Next returns the next window. It asks each shard for the wanted rows and those that a LIMIT skips, up to most. A sweep asks
+// for most, because it drops nearly all rows.
 func (s *Stream) Next(wanted, most int) Window {
+	if s.sweeping {
+		return Window{min(most, MaxResults), s.after}
+	}
 	for _, l := range s.limits {
 		wanted = min(wanted+l.offset, most)
 	}
 	return Window{max(min(wanted, s.limits[0].offset+s.limits[0].count, MaxResults), 1), s.after}
 }
 
-// Add consumes the results for a window, as Request.Merge does. After an error, the stream is unchanged.
-func (s *Stream) Add(w Window, parts []*Result, sc Scope) error {
-	r, err := s.request.Within(w)
+// Add consumes the results of the request that the shards have run for a window, as Request.Merge does. After an error, the stream is
+// unchanged.
+func (s *Stream) Add(asked *Request, w Window, parts []*Result, sc Scope) error {
+	r, err := asked.Within(w)
 	if err != nil {
 		return err
 	}
 	m := &meter{Scope: sc}
 	rows, horizon, total := r.mergeWindow(m, parts)
-	after, limits, done := s.after, slices.Clone(s.limits), horizon == nil
+	var after []byte
+	limits, limitReached := slices.Clone(s.limits), false
 	if horizon != nil {
 		position := make([]expr.Value, len(r.columns))
 		for _, k := range r.phases[0].order {
@@ -118,17 +142,22 @@ func (s *Stream) Add(w Window, parts []*Result, sc Scope) error {
 		skipped := min(l.offset, len(rows))
 		rows = rows[skipped:][:min(l.count, len(rows)-skipped)]
 		l.offset, l.count = l.offset-skipped, l.count-len(rows)
-		done = done || l.count == 0
+		limitReached = limitReached || l.count == 0
 	}
 	s.holdNames(m, len(rows))
 	m.reserve()
 	if m.err != nil {
 		return m.err
 	}
-	if s.after == nil {
+	firstWindow := s.after == nil && !s.sweeping
+	if firstWindow {
 		s.total = total
 	}
-	s.after, s.limits, s.done = after, limits, done
+	passEnded := horizon == nil
+	startsSweep := passEnded && r.Sorted() && !firstWindow // a single window has no position that a document could cross
+	s.after, s.limits = after, limits
+	s.sweeping = s.sweeping || startsSweep
+	s.done = limitReached || passEnded && !startsSweep
 	s.remember(hashes)
 	s.rows = slices.Grow(s.rows, len(rows))
 	for i := range rows {

@@ -45,6 +45,7 @@ func TestStreamDeliversTheWholeAnswerWhileSlotsMove(t *testing.T) {
 		"* LOAD *", "x7 LOAD 1 @__key", "w1 ADDSCORES LOAD 1 @__key", "none", "* LOAD 2 @__key @name FILTER @n>11", "* LOAD 1 @__key LIMIT 70 90",
 		"* LOAD 1 @__key SORTBY 2 @n DESC", "* LOAD 2 @__key @name SORTBY 2 @name @n MAX 99", "* LOAD 1 @__key APPLY @n%5 AS m SORTBY 1 @m",
 		"w1|x5 ADDSCORES LOAD 1 @__key SORTBY 2 @__score DESC", "* LOAD 1 @__key SORTBY 1 @n LIMIT 9 200 APPLY @n+1 AS m LIMIT 30 50", "* LIMIT 0 0",
+		"* LOAD 1 @__key SORTBY 1 @n MAX 900 APPLY @n+1 AS m SORTBY 1 @n", "* LOAD 1 @__key FILTER @n>3 SORTBY 1 @n LIMIT 20 900",
 	} {
 		args := argv("AGGREGATE " + command + " WITHCURSOR")
 		r, err := s.parse(args)
@@ -52,9 +53,16 @@ func TestStreamDeliversTheWholeAnswerWhileSlotsMove(t *testing.T) {
 		require.True(t, r.Streams(), command)
 		stats, err := s.Stats(r, s.scope())
 		require.NoError(t, err)
+		unsorted, err := s.parse(r.UnsortedArgs(args))
+		require.NoError(t, err)
+		require.False(t, unsorted.Sorted(), command)
+		require.Len(t, unsorted.columns, len(r.columns), command)
 		stream := NewStream(r)
 		for !stream.Done() {
 			w := stream.Next(1+random.IntN(20), 25)
+			if stream.Sweeping() {
+				r = unsorted
+			}
 			within, err := r.Within(w)
 			require.NoError(t, err)
 			cuts := []int{0, 1 + random.IntN(10000), 11000 + random.IntN(3000), slot.Count}
@@ -69,7 +77,7 @@ func TestStreamDeliversTheWholeAnswerWhileSlotsMove(t *testing.T) {
 				require.NoError(t, err)
 				parts = append(parts, result)
 			}
-			require.NoError(t, stream.Add(w, parts, Scope{}))
+			require.NoError(t, stream.Add(r, w, parts, Scope{}))
 		}
 		want, err := s.answer(s.scope(), args)
 		require.NoError(t, err)
