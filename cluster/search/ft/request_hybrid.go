@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -23,7 +24,8 @@ type hybridParser struct {
 	vector                           vectorClause
 	fusion                           fusion
 	textAlias, vectorAlias, sumAlias string
-	loads                            bool // the command has a LOAD
+	combines                         bool // the command has a COMBINE
+	loads                            int  // the number of LOAD steps, which are the first in deferred
 }
 
 // vectorClause is the VSIM clause.
@@ -37,10 +39,9 @@ type vectorClause struct {
 
 // ParseHybrid parses the arguments of FT.HYBRID, starting with the name of the index.
 func ParseHybrid(d *Definition, args [][]byte) (*Hybrid, error) {
-	p := &hybridParser{planner: newPlanner(d, args)}
+	p := &hybridParser{planner: newPlanner(d, args), fusion: fusion{window: defaultWindow, constant: defaultConstant}}
 	p.parseText()
 	p.parseVector()
-	p.parseFusion()
 	p.parseSteps()
 	if p.err != nil {
 		return nil, p.err
@@ -161,11 +162,11 @@ func (p *hybridParser) parseFilter() {
 }
 
 func (p *hybridParser) parseFusion() {
-	f := &p.fusion
-	*f = fusion{window: defaultWindow, constant: defaultConstant}
-	if !p.accept("COMBINE") {
-		return
+	if p.combines {
+		p.bad("Expected it only once")
 	}
+	p.combines = true
+	f := &p.fusion
 	f.linear = p.choice("RRF", "LINEAR") == 1
 	f.alpha, f.beta = defaultAlpha, defaultBeta
 	var hasAlpha, hasBeta bool
@@ -194,11 +195,14 @@ func (p *hybridParser) parseSteps() {
 		switch keyword := p.keyword(); keyword {
 		case "PARAMS", "TIMEOUT", "FORMAT":
 			p.commonOption()
+		case "COMBINE":
+			p.parseFusion()
+		case "LOAD":
+			p.parseEarlyLoad()
 		case "NOSORT": // permits any order
 		case "DIALECT", "WITHCURSOR", "EXPLAINSCORE":
 			p.fail(Unsupported(keyword + " in FT.HYBRID"))
 		default:
-			p.loads = p.loads || keyword == "LOAD"
 			if !p.parseStep() {
 				p.unknown()
 			}
@@ -209,14 +213,22 @@ func (p *hybridParser) parseSteps() {
 	}
 }
 
+// parseEarlyLoad plans a LOAD before all steps of other kinds, as RediSearch does. Its syntax puts LOAD after the steps that use the fields.
+func (p *hybridParser) parseEarlyLoad() {
+	p.parseLoad()
+	last := len(p.deferred) - 1
+	p.deferred = slices.Insert(p.deferred[:last], p.loads, p.deferred[last])
+	p.loads++
+}
+
 // plan plans the final steps first, because they reveal what the two searches must load.
 func (p *hybridParser) plan(index []byte) (*Hybrid, error) {
 	h := &Hybrid{fusion: p.fusion}
-	if !p.loads {
+	if p.loads == 0 {
 		p.bind("__key", p.addColumn(column{kind: keyColumn}))
 	}
 	h.sum = p.addColumn(column{kind: scoreColumn})
-	if p.sumAlias != "" || !p.loads {
+	if p.sumAlias != "" || p.loads == 0 {
 		p.bindNew(cmp.Or(p.sumAlias, scoreName), h.sum)
 	}
 	h.Text.yield = p.addYield(p.textAlias)
