@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/endpoint"
@@ -25,17 +26,17 @@ const (
 	maxCallBytes = 2 * ft.MaxRequestBytes // refused before it is copied
 )
 
-// call is one running command. Only gather uses it from several goroutines, which change nothing but the budget.
+// call is one running command. Only gather uses it from several goroutines, which change nothing but the budget and the denial.
 type call struct {
-	s          *Service
-	ctx        context.Context
-	cmd        *command.Command
-	argv, args [][]byte
-	user       *acl.User // nil if the caller has all permissions
-	in         command.Selection
-	out        *resp.Writer
-	budget     budget
-	dropping   *catalog.Index // the index whose documents the command has deleted, or nil
+	caller
+	s         *Service
+	ctx       context.Context
+	args      [][]byte
+	out       *resp.Writer
+	budget    budget
+	denial    atomic.Pointer[command.Denial] // see deny
+	logDenial func(command.Denial)           // set before finish
+	dropping  *catalog.Index                 // the index whose documents the command has deleted, or nil
 
 	// Set if the command runs in place, with all stripes held.
 	host     *command.Ctx
@@ -72,7 +73,7 @@ func (s *Service) handler(run func(*call) error, inline inlineAttempt) func(*com
 		case s.cluster != nil:
 			host.Fail(errNested)
 		default:
-			c.host, c.txn = host, host.Txn
+			c.host, c.txn, c.logDenial = host, host.Txn, host.Host.DenialLog(host)
 			if refusal := c.finish(run); refusal != "" {
 				host.Fail(refusal)
 			}
@@ -89,6 +90,7 @@ func (c *call) start(host *command.Ctx, run func(*call) error, size int) {
 	if c.s.cluster != nil && c.cmd.Dist.Place == dist.SharedState {
 		run = afterApproval(c.s.cluster.Approval(host), run)
 	}
+	c.logDenial = host.Host.DenialLog(host)
 	var cancel context.CancelFunc
 	c.ctx, cancel = context.WithCancel(c.ctx)
 	client, ticket := host.Conn.Addr(), host.Park(command.Park{Gone: cancel, Bytes: int64(size)})
@@ -143,6 +145,9 @@ func (c *call) finish(run func(*call) error) resp.Error {
 		return ""
 	}
 	c.out.Truncate(mark)
+	if denial := c.denial.Load(); denial != nil {
+		c.logDenial(*denial)
+	}
 	refusal, ok := errors.AsType[resp.Error](err)
 	switch {
 	case c.s.ctx.Err() != nil:
@@ -166,18 +171,14 @@ func (c *call) limit(timeout time.Duration) (end func()) {
 	return func() { cancel(); c.ctx = outer }
 }
 
-func (c *call) permits(prefixes []string, access acl.Access) bool {
-	return c.user == nil || c.cmd.MayUsePrefixes(c.in, c.user, c.argv, prefixes, access)
-}
-
 // find returns an index if the user may read all the keys that it can contain.
 func (c *call) find(name []byte, missing resp.Error) (*catalog.Index, error) {
 	def := c.s.catalog().Find(string(name))
-	switch {
-	case def == nil || c.in.DB != 0:
+	if def == nil || c.in.DB != 0 {
 		return nil, cmp.Or(missing, resp.Errorf("%.256s: no such index", name))
-	case !c.permits(def.Prefixes, acl.Read):
-		return nil, resp.ErrNoPermKey
+	}
+	if err := c.require(def.Prefixes, acl.Read); err != nil {
+		return nil, err
 	}
 	return def, nil
 }

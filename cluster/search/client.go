@@ -20,27 +20,32 @@ func (c *call) client() *client {
 	return &client{User: []byte(c.user.Name), Login: forwarding.LoginOf(c.user), Command: c.cmd.Name}
 }
 
-// refuseClient returns the error that the question's client would get for its command on this node, or "".
-func (c *call) refuseClient(q *question) resp.Error {
+// checkClient returns the error that the question's client would get for its command on this node.
+func (c *call) checkClient(q *question) error {
 	if q.Client == nil {
-		return ""
+		return nil
 	}
 	user, refusal := forwarding.RemoteUser(c.s.cluster.Users, string(q.Client.User), q.Client.Login)
-	if refusal != "" || user.MayAll() {
-		return refusal
-	}
-	argv := append([][]byte{[]byte(q.Client.Command)}, q.args...)
-	in := c.in
-	if q.Op == opSeries { // answerSeries checks the keys
-		argv, in.DB, c.user = q.args, q.DB, user
-	}
-	cmd, refusal := c.s.cluster.Find(argv)
 	if refusal != "" {
 		return refusal
-	} else if !cmd.MayUsePrefixes(in, user, argv, nil, 0) {
-		return resp.ErrNoPermCommand(user.Name, cmd.LowerName())
-	} else if q.Op == opCursor || q.Op == opSeries { // the shards checked the keys of a cursor when it was opened
-		return ""
+	} else if user.MayAll() {
+		return nil
+	}
+	u := &caller{user: user, argv: append([][]byte{[]byte(q.Client.Command)}, q.args...), in: c.in}
+	if q.Op == opSeries {
+		u.argv, u.in.DB = q.args, q.DB
+	}
+	u.cmd, refusal = c.s.cluster.Find(u.argv)
+	if refusal != "" {
+		return refusal
+	}
+	if !u.permits(nil, 0) {
+		c.deny(u, acl.DeniedCommand, u.cmd.LowerName())
+		return resp.ErrNoPermCommand(user.Name, u.cmd.LowerName())
+	}
+	q.caller = u
+	if q.Op == opCursor || q.Op == opSeries { // the shards checked the keys of a cursor when it was opened, and answerSeries checks its own
+		return nil
 	}
 	x, access := c.s.indexer.current.Load().byDigest[q.Digest], acl.Read
 	if x == nil {
@@ -48,8 +53,5 @@ func (c *call) refuseClient(q *question) resp.Error {
 	} else if q.Op == opKeys { // the entry node deletes the listed keys
 		access |= acl.Write
 	}
-	if !cmd.MayUsePrefixes(c.in, user, argv, x.def.Prefixes, access) {
-		return resp.ErrNoPermKey
-	}
-	return ""
+	return c.checkPrefixes(u, x.def.Prefixes, access)
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/sextantdb/sextant/cluster/membership/shared"
 	"github.com/sextantdb/sextant/cluster/search/catalog"
@@ -72,8 +71,8 @@ func (s *Service) DropAll(ctx context.Context) error {
 }
 
 func (c *call) dump() error {
-	if !c.permits([]string{""}, acl.Read) {
-		return resp.ErrNoPermKey
+	if err := c.require([]string{""}, acl.Read); err != nil {
+		return err
 	}
 	c.out.Bulk(c.s.catalog().Encode())
 	return nil
@@ -91,8 +90,10 @@ func (c *call) edit(old catalog.Catalog) (next catalog.Catalog, changed bool, er
 	}
 	next, err = old.Apply(c.cmd.FullName(), c.args)
 	affected := append(old.Replaced(next), next.Replaced(old)...)
-	if slices.ContainsFunc(affected, func(x *catalog.Index) bool { return !c.permits(x.Prefixes, acl.Read) }) {
-		return old, false, resp.ErrNoPermKey
+	for _, x := range affected {
+		if denied := c.require(x.Prefixes, acl.Read); denied != nil {
+			return old, false, denied
+		}
 	}
 	return next, len(affected) > 0, err
 }

@@ -53,12 +53,13 @@ func (c *call) drop(option string, deletes bool) error {
 			def = done.def // an alias may have moved meanwhile
 		}
 	}
-	switch {
-	case !deletes || def == nil || c.in.DB != 0:
+	if !deletes || def == nil || c.in.DB != 0 {
 		return c.define()
-	case !c.permits(def.Prefixes, acl.Read|acl.Write):
-		return resp.ErrNoPermKey
-	case c.txn != nil:
+	}
+	if err := c.require(def.Prefixes, acl.Read|acl.Write); err != nil {
+		return err
+	}
+	if c.txn != nil {
 		return c.dropStandalone(def, done)
 	}
 	if err := c.deleteOnShards(def); errors.Is(err, errRedefined) {

@@ -31,10 +31,10 @@ func (c *call) runInline(host *command.Ctx, attempt inlineAttempt, size int) boo
 	if attempt == nil || size > maxInlineRequestBytes || time.Now().UnixMilli()-host.Txn.Now() >= maxInlineRoundMs {
 		return false
 	}
-	mark, user := c.out.Len(), c.user
+	mark := c.out.Len()
 	if !attempt(c, host.Txn) {
 		c.out.Truncate(mark)
-		c.user = user // refuseClient replaces it
+		c.denial.Store(nil) // its arguments are in the read buffer
 		return false
 	}
 	if c.s.deps.Partial() { // see finish
@@ -76,7 +76,7 @@ func (c *call) shardInline(held *store.Txn) bool {
 
 // collectInline passes the records of a small query to use. In a cluster it reports false unless this node has kept all of q.Slots.
 func (c *call) collectInline(q *question, query *timeseries.Query, held *store.Txn, use func(result []byte) bool) bool {
-	scope := timeseries.Scope{Store: c.s.deps.Store, Txn: held, DB: q.DB, Now: held.Now(), Fold: q.Fold, Admit: c.admitSeries(query, nil)}
+	scope := timeseries.Scope{Store: c.s.deps.Store, Txn: held, DB: q.DB, Now: held.Now(), Fold: q.Fold, Admit: c.admitSeries(q, query, nil)}
 	if c.s.cluster == nil {
 		return query.RunInline(scope, use)
 	}

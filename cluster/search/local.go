@@ -57,6 +57,7 @@ type question struct {
 
 	args       [][]byte    // of the client's command
 	request    *ft.Request // parsed from args, or nil
+	caller     *caller     // Client as this node's user, if that user lacks some permission
 	cannotWait bool        // it runs on an event loop
 }
 

@@ -2,11 +2,13 @@ package search
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 
 	"github.com/sextantdb/sextant/cluster/search/ft"
 	"github.com/sextantdb/sextant/cluster/timeseries"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/store/slot"
@@ -45,9 +47,11 @@ func namesSeriesQuery(args [][]byte) bool {
 }
 
 // admitSeries returns timeseries.Scope.Admit. include may be nil.
-func (c *call) admitSeries(query *timeseries.Query, include func(key []byte) bool) func([]byte) (bool, error) {
+func (c *call) admitSeries(q *question, query *timeseries.Query, include func(key []byte) bool) func([]byte) (bool, error) {
+	u := cmp.Or(q.caller, &c.caller)
 	return func(key []byte) (bool, error) {
-		if query.ReadsValues() && c.user != nil && !c.user.MayRead(key) {
+		if query.ReadsValues() && u.user != nil && !u.user.MayRead(key) {
+			c.deny(u, acl.DeniedKey, string(key))
 			return false, timeseries.ErrHiddenKey
 		}
 		return include == nil || include(key), nil
@@ -99,7 +103,7 @@ func (c *call) answerSeries(q *question, sc ft.Scope, p *part) error {
 		return nil
 	}
 	scope := timeseries.Scope{Store: c.s.deps.Store, Txn: c.txn, DB: q.DB, Now: sc.Now, Slots: sc.Slots, Open: q.Side != owner, Reserve: sc.Reserve}
-	scope.Fold, scope.Admit = q.Fold, c.admitSeries(query, sc.Admit)
+	scope.Fold, scope.Admit = q.Fold, c.admitSeries(q, query, sc.Admit)
 	collect := func(becomeLong func()) (err error) {
 		scope.BecomeLong = becomeLong
 		p.encoded, err = query.Collect(c.ctx, scope)

@@ -73,18 +73,16 @@ func (c *call) shard() error {
 
 // readQuestion decodes the question of FT._SHARD, and checks the permissions of its sender and its client.
 func (c *call) readQuestion(q *question) error {
-	switch {
-	case c.s.cluster == nil:
+	if c.s.cluster == nil {
 		return resp.ErrClusterDisabled
-	case !c.permits([]string{""}, acl.Read):
-		return resp.ErrNoPermKey
-	case jsonv2.Unmarshal(c.args[0], q) != nil || len(q.args) == 0:
+	}
+	if err := c.require([]string{""}, acl.Read); err != nil {
+		return err
+	}
+	if jsonv2.Unmarshal(c.args[0], q) != nil || len(q.args) == 0 {
 		return resp.ErrSyntax
 	}
-	if refusal := c.refuseClient(q); refusal != "" {
-		return refusal
-	}
-	return nil
+	return c.checkClient(q)
 }
 
 // answerAsShard answers for those of the question's slots that this node serves throughout.

@@ -108,11 +108,13 @@ func (c *call) askSelf(node bus.NodeID, q question) (*part, error) {
 	own := &call{s: c.s, ctx: c.ctx, cmd: c.cmd, args: q.args, in: c.in, budget: budget{s: c.s}}
 	defer own.budget.release()
 	q.Client = cmp.Or(q.Client, c.client())
-	if refusal := own.refuseClient(&q); refusal != "" {
-		return nil, refusal
+	var p *part
+	err := own.checkClient(&q)
+	if err == nil {
+		p, err = own.answerAsShard(&q)
 	}
-	p, err := own.answerAsShard(&q)
 	if err != nil {
+		c.denial.CompareAndSwap(nil, own.denial.Load())
 		return nil, err
 	}
 	kept := own.budget.held.Load()

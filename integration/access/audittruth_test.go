@@ -178,3 +178,83 @@ func TestDenialInAScriptAcrossShardsIsLoggedOnce(t *testing.T) {
 	c.Stop(c.Nodes...)
 	assert.Equal(t, []string{"denied denied app endpoint command del a script"}, linesOf(t, "app", c.Nodes...))
 }
+
+func TestRefusedSearchesAreLogged(t *testing.T) {
+	t.Parallel()
+	const lacksPrefix = "NOPERM No permissions to access a key: the command needs read access to all keys with the prefix 'customer:'"
+	prepare := func(n *proc.Node) {
+		n.MustRetry(strings.Fields("FT.CREATE customers PREFIX 2 product: customer: SCHEMA k TAG"))
+		n.MustRetry(strings.Fields("FT.CREATE products PREFIX 1 product: SCHEMA k TAG"))
+		n.MustRetry("TS.ADD", "meter", 1, 1, "LABELS", "a", "b")
+		n.MustRetry("ACL", "SETUSER", "app", "on", ">"+marker, "%R~product:*", "+@all")
+	}
+	// refuse returns the records that its calls must leave.
+	refuse := func(n *proc.Node, port string) (records []string) {
+		for _, c := range []struct{ request, reply, objects string }{
+			{"FT.SEARCH customers *", lacksPrefix, "customers"},
+			{"FT.AGGREGATE customers *", lacksPrefix, "customers"},
+			{"FT.HYBRID customers SEARCH * VSIM @v $q", lacksPrefix, "customers"},
+			{"FT.TAGVALS customers k", lacksPrefix, "customers"},
+			{"FT.INFO customers", lacksPrefix, "customers"},
+			{"FT.CURSOR READ customers 1", lacksPrefix, "customers"},
+			{"FT.ALIASADD other customers", lacksPrefix, "customers"},
+			{"FT.DROPINDEX products DD", "needs read and write access to all keys with the prefix 'product:'", "products"},
+			{"FT._DUMP", "needs read access to all keys", ""},
+			{"TS.MGET FILTER a=b", "NOPERM TSDB", ""},
+		} {
+			require.Contains(t, sendAs(n.Addr(), "app", c.request), c.reply)
+			name, _, _ := strings.Cut(strings.ToLower(c.request), " ")
+			records = append(records, strings.TrimSpace("^denied denied app "+port+" key "+name+" .*"+c.objects))
+		}
+		require.NotContains(t, sendAs(n.Addr(), "app", "FT._LIST"), "customers", "a hidden index is not a denial")
+		log := n.Must("ACL", "LOG")
+		assert.Contains(t, log, "count 7 reason key context toplevel object customer: username app")
+		assert.Contains(t, log, "count 1 reason key context toplevel object meter username app")
+		return records
+	}
+	requireDenials := func(n *proc.Node, want ...string) {
+		got := slices.DeleteFunc(linesOf(t, "app", n), func(line string) bool { return !strings.HasPrefix(line, "denied") })
+		require.Len(t, got, len(want))
+		for i := range want {
+			assert.Regexp(t, want[i], got[i]+" ")
+		}
+	}
+
+	alone := proc.NewNode(t, "--audit-logfile", auditFile).Start()
+	prepare(alone)
+	want := refuse(alone, "client")
+	require.Contains(t, sendAs(alone.Addr(), "app", "MULTI", "FT.SEARCH customers *", "EXEC"), lacksPrefix)
+	require.Contains(t, sendAs(alone.Addr(), "app", "EVAL return(redis.call('FT.ALIASUPDATE','other','customers')) 0"), lacksPrefix)
+	assert.Regexp(t, "context lua object customer: .* context multi object customer: ", alone.Must("ACL", "LOG"))
+	departing := alone.Dial()
+	require.NoError(t, departing.Send("AUTH", "app", marker))
+	require.NoError(t, departing.Send("FT.SEARCH", "customers", "*"))
+	require.NoError(t, departing.Flush())
+	require.NoError(t, departing.Close())
+	alone.AwaitInfo("acl_access_denied_key", strconv.Itoa(len(want)+3))
+	alone.Stop()
+	requireDenials(alone, append(want, "key ft.aliasupdate .* script", "key ft.search x2")...)
+
+	c, port := proc.NewCluster(t, "--audit-logfile", auditFile), proc.FreePort(t)
+	c.StartNodes(2)
+	entry := c.NewNode("--cluster-endpoint-port", strconv.Itoa(port)).Start() // it gets the slot of the series
+	c.Create(0)
+	c.AwaitReady()
+	endpoint, shard := proc.NewNodeAt(t, port), c.Nodes[0]
+	prepare(endpoint)
+	want = refuse(endpoint, "(endpoint|link)") // a change of the definitions runs over a link
+
+	t.Log("a shard logs what only its own user of that name may not do")
+	for _, n := range c.Nodes {
+		n.Must("ACL", "SETUSER", "local", "on", ">"+marker, "~*", "+@all")
+	}
+	shard.Must("ACL", "SETUSER", "local", "resetkeys", "~product:*")
+	require.Contains(t, sendAs(endpoint.Addr(), "local", "FT.SEARCH customers *"), lacksPrefix)
+	assert.Contains(t, shard.Must("ACL", "LOG"), "count 1 reason key context toplevel object customer: username local")
+	shard.Must("ACL", "SETUSER", "local", "-ft.search")
+	require.Contains(t, sendAs(endpoint.Addr(), "local", "FT.SEARCH products *"), "no permissions to run the 'ft.search' command")
+	c.Stop(c.Nodes...)
+	requireDenials(entry, want...)
+	assert.Equal(t, []string{"denied denied local link key ft.search customers", "denied denied local link command ft.search products"},
+		linesOf(t, "local", c.Nodes...))
+}

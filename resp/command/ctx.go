@@ -111,12 +111,25 @@ type Host interface {
 	OutOfMemory() bool
 	// RefuseLogin returns the error for a login, or "". account is nil if the credentials match no user.
 	RefuseLogin(s *session.Session, account *acl.Account) resp.Error
+	// DenialLog returns a function that adds a denial of the running call to ACL LOG and the audit log. It is for permissions that only
+	// the handler can check. Any goroutine may call the function, also after the client has left.
+	DenialLog(c *Ctx) func(Denial)
 	// OverLink reports whether the running call came from an endpoint's link.
 	OverLink() bool
 	// Participates reports whether the running call is an owner's part of a cross-shard transaction.
 	Participates() bool
 
 	Scripts
+}
+
+// Denial is a call that a handler has refused because of a user's permissions. On a shard, it can describe the client's call that the
+// running call is a part of.
+type Denial struct {
+	User   string
+	Cmd    *Command
+	Argv   [][]byte
+	Reason acl.Reason
+	Object string // see acl.Denial
 }
 
 // Fail answers an error. The handler returns right after it.

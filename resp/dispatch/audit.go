@@ -331,14 +331,6 @@ func (w *worker) runHandler(cmd *command.Command) {
 	}
 }
 
-// auditDenial reports a call that the user's permissions refuse.
-func (c *client) auditDenial(denied DeniedCall) {
-	call := c.audited(denied.Cmd, denied.Argv)
-	call.DB = denied.DB
-	call.InScript = denied.Denial.Context == acl.InScript
-	c.d.auditor.Denial(call, denied.Denial.Reason)
-}
-
 // Audit reports a request that the Forwarder is about to run without Run, and the queued commands of EXEC. It returns nil, or a
 // function that takes the reply.
 func (e *Entry) Audit(cmd *command.Command, argv [][]byte) (answered func(reply []byte)) {

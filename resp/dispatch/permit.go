@@ -33,18 +33,11 @@ func (w *worker) checkACL(s *session.Session, u *acl.User, in command.Selection,
 		if word > 0 {
 			object = string(argv[word])
 		}
+		if w.client.audit != nil && !w.waker.Rerunning() {
+			w.client.auditImplicitLogin(cmd)
+		}
 		denial := acl.Denial{Reason: why, Context: where, Object: object, User: u.Name}
-		w.d.denied(s, denial)
-		call := DeniedCall{Denial: denial, DB: in.DB, Cmd: cmd, Argv: argv}
-		if w.d.deniedCall != nil {
-			w.d.deniedCall(call)
-		}
-		if c := w.client; c.audit != nil {
-			if !w.waker.Rerunning() {
-				c.auditImplicitLogin(cmd)
-			}
-			c.auditDenial(call)
-		}
+		w.client.denialLog(s).add(DeniedCall{Denial: denial, DB: in.DB, Cmd: cmd, Argv: argv})
 	}
 	return why
 }
@@ -58,11 +51,52 @@ type DeniedCall struct {
 }
 
 // LogDenial adds a call of the client that another dispatcher has refused to ACL LOG and the audit log.
-func (e *Entry) LogDenial(call DeniedCall) {
-	c := e.c
-	c.d.denied(&c.sess, call.Denial)
+func (e *Entry) LogDenial(call DeniedCall) { e.c.denialLog(&e.c.sess).add(call) }
+
+// DenialLog implements command.Host.
+func (w *worker) DenialLog(ctx *command.Ctx) func(command.Denial) {
+	log, db, where := w.client.denialLog(ctx.Sess), ctx.Sess.DB(), contextOf(ctx)
+	return func(d command.Denial) {
+		denial := acl.Denial{Reason: d.Reason, Context: where, Object: d.Object, User: d.User}
+		log.add(DeniedCall{Denial: denial, DB: db, Cmd: d.Cmd, Argv: d.Argv})
+	}
+}
+
+func contextOf(ctx *command.Ctx) acl.Context {
+	switch {
+	case ctx.InScript:
+		return acl.InScript
+	case ctx.Nested > 0:
+		return acl.InMulti
+	}
+	return acl.TopLevel
+}
+
+// denialLog is the only path from a refused call to ACL LOG and the audit log. It has a copy of the state that the client's loop owns,
+// so any goroutine may use it.
+type denialLog struct {
+	d      *Dispatcher
+	sess   *session.Session
+	client AuditedCall // zero if the client is not audited
+}
+
+func (c *client) denialLog(s *session.Session) denialLog {
+	log := denialLog{d: c.d, sess: s}
 	if c.audit != nil {
-		c.auditDenial(call)
+		log.client = c.audited(nil, nil)
+	}
+	return log
+}
+
+func (l denialLog) add(denied DeniedCall) {
+	l.d.denied(l.sess, denied.Denial)
+	if l.d.deniedCall != nil {
+		l.d.deniedCall(denied)
+	}
+	if call := l.client; call.Sess != nil {
+		call.User, call.DB, call.Cmd, call.Argv = denied.Denial.User, denied.DB, denied.Cmd, denied.Argv
+		call.InScript = denied.Denial.Context == acl.InScript
+		l.d.auditor.Denial(call, denied.Denial.Reason)
 	}
 }
 

@@ -2,7 +2,6 @@ package pubsub
 
 import (
 	"bytes"
-	"slices"
 	"sync"
 	"time"
 
@@ -139,10 +138,14 @@ func (f *family) joinInCluster(c *command.Ctx, s *channel.Subscriber, k channel.
 		awaitLater, heldLater := p.claim(s, kind, later)
 		await, held = inTurn(await, awaitLater), held+heldLater
 	}
+	cmd, account, logDenial := c.Cmd, sess.Account(), c.Host.DenialLog(c)
 	ticket := c.Park(command.Park{Gone: p.releaseAll, Bytes: held})
 	await(func() {
 		ticket.Finish(func(w *resp.Writer) {
-			if !mayListen(sess.User(), k, names) { // a change of the ACL disconnects only the clients that have already subscribed
+			// A change of the ACL disconnects only the clients that have already subscribed.
+			if name, denied := deniedName(sess.User(), k, names); denied {
+				argv := append([][]byte{[]byte(cmd.Name)}, names...)
+				logDenial(command.Denial{User: account.Name, Cmd: cmd, Argv: argv, Reason: acl.DeniedChannel, Object: string(name)})
 				w.Error(resp.ErrNoPermChannel)
 				p.releaseAll()
 				return
@@ -155,9 +158,14 @@ func (f *family) joinInCluster(c *command.Ctx, s *channel.Subscriber, k channel.
 	})
 }
 
-// mayListen reports whether user may subscribe to all of names. user is nil if the account was deleted.
-func mayListen(user *acl.User, k channel.Kind, names [][]byte) bool {
-	return user != nil && !slices.ContainsFunc(names, func(name []byte) bool { return !user.MayListen(name, k == channel.Pattern) })
+// deniedName returns the first of names that user may not subscribe to. user is nil if the account was deleted.
+func deniedName(user *acl.User, k channel.Kind, names [][]byte) (name []byte, denied bool) {
+	for _, name := range names {
+		if user == nil || !user.MayListen(name, k == channel.Pattern) {
+			return name, true
+		}
+	}
+	return nil, false
 }
 
 // inTurn combines two waits. second may be nil.
