@@ -164,6 +164,8 @@ type Local struct {
 	Silent Mono
 	// DiskWait is the age of the oldest unfinished call on the data files or the state file.
 	DiskWait Mono
+	// AOFDelay is how long replies have been waiting for a write to the AOF.
+	AOFDelay Mono
 	// Starting is true while the data files are loaded at startup. The node votes, but does not serve.
 	Starting bool
 	// CannotPersist is true while a disk error makes the node refuse writes.

@@ -93,7 +93,7 @@ func (h *leaseHolder) leaseRefusal() string {
 	case !h.chosen.formed() || rec.Primary.ID != h.self:
 	case !h.office.leads(rec):
 		return notElected
-	case h.released:
+	case h.released, h.pause.released:
 		return handingOver
 	case h.now >= h.expiry():
 		return leaseExpired
@@ -236,7 +236,7 @@ func (h *leaseHolder) checkLease(rec *bus.Rec) {
 	if held {
 		h.data.resumed = false
 		h.out.event(EvLeaseHeld, h.self, rec.Epoch, "valid for %d ms", (h.expires-h.now)/Millisecond)
-	} else {
+	} else if !h.pause.released {
 		h.out.event(EvLeaseLost, h.self, rec.Epoch, "expired %d ms ago", (h.now-h.expires)/Millisecond)
 		h.out.refuse("serve-lease-expired", fmt.Sprintf("epoch=%d", rec.Epoch))
 	}

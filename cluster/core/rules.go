@@ -243,10 +243,13 @@ func (r rules) renewalFutile(expired, reachesQuorum bool) bool {
 // hungSave is the number of node timeouts after which a pending save counts as hung.
 const hungSave = 5
 
-// saveHangs: a primary whose oldest pending save is this old makes way for a replica. A stopping primary may do so much sooner,
-// because the save holds back its handover, and it is about to stop serving.
-func (r rules) saveHangs(age, timeout Mono, stopping bool) bool {
-	return !r.omits(RuleHungDisk) && (age >= hungSave*timeout || stopping && age >= timeout/4)
+// blockedStop is for how long a disk may block the writes of a stopping primary.
+const blockedStop = 500 * Millisecond
+
+// saveHangs: a primary whose oldest pending save is this old makes way for a replica. A stopping primary does so much sooner, because
+// the save holds back its handover, and sooner still if its AOF has been blocking the clients as well.
+func (r rules) saveHangs(age, blocked, timeout Mono, stopping bool) bool {
+	return !r.omits(RuleHungDisk) && (age >= hungSave*timeout || stopping && (age >= timeout/4 || min(age, blocked) >= blockedStop))
 }
 
 // overtakesSaves: renewals and heartbeats do not wait for pending saves.

@@ -56,7 +56,7 @@ func (d *departure) mustLeave() leaveCause {
 	if d.data.report.CannotPersist {
 		cause |= causeFullDisk
 	}
-	if d.rules.saveHangs(d.out.saves.lag(d.now), d.t(), d.stop.cause != 0) {
+	if d.rules.saveHangs(d.out.queued(), d.data.report.AOFDelay, d.t(), d.stop.cause != 0) {
 		cause |= causeHungSave
 	}
 	return cause

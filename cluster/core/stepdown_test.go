@@ -115,3 +115,20 @@ func TestPrimaryYieldsOnlyAfterItsWritesHaveDrained(t *testing.T) {
 	n.run(5 * Second)
 	require.True(t, primary.serves())
 }
+
+func TestWhenAPendingSaveCountsAsHung(t *testing.T) {
+	const timeout = 16 * Second
+	for _, tc := range []struct {
+		age, aofDelay  Mono
+		stopping, hung bool
+	}{
+		{age: 5*timeout - 1, aofDelay: timeout},
+		{age: 5 * timeout, hung: true},
+		{age: timeout/4 - 1, stopping: true},
+		{age: timeout / 4, stopping: true, hung: true},
+		{aofDelay: Second, stopping: true},
+		{age: Second, aofDelay: Second, stopping: true, hung: true},
+	} {
+		require.Equal(t, tc.hung, rules{}.saveHangs(tc.age, tc.aofDelay, timeout, tc.stopping), "%+v", tc)
+	}
+}

@@ -43,7 +43,7 @@ func (d *departure) awaitsHandover() bool {
 	switch {
 	case d.now >= s.until:
 		return false
-	case d.hand.running():
+	case d.hand.running(), d.pause.released:
 		return true
 	case d.now >= s.catchUpUntil || !d.mayHandOver():
 		return len(d.successors()) > 0

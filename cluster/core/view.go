@@ -102,7 +102,7 @@ func (m *Machine) serving() (bool, string) {
 		return false, notElected
 	case m.slots.ver < m.prop.required:
 		return false, "the slot map is out of date"
-	case m.lease.released:
+	case m.lease.released, m.departure.pause.released:
 		return false, handingOver
 	case !m.lease.held:
 		return false, leaseExpired

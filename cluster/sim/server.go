@@ -331,7 +331,7 @@ func (s *server) report() core.Local {
 	if s.p.diskHangs() {
 		l.DiskWait = s.p.diskWait()
 		if s.syncing { // replies wait for it
-			l.Silent = max(l.Silent, now-s.syncBegan)
+			l.Silent, l.AOFDelay = max(l.Silent, now-s.syncBegan), now-s.syncBegan
 		}
 	}
 	if s.state.Started {

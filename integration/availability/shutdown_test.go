@@ -38,7 +38,7 @@ func TestPlannedStopHandsOver(t *testing.T) {
 	c.Await("the primary exits", primary.HasEnded)
 	for line := range strings.Lines(primary.ReadFile("log")[logged:]) {
 		if strings.Contains(line, "Planned failover") {
-			assert.Contains(t, line, "letting the lease expire", "NOW opts out of the handover")
+			assert.Contains(t, line, "giving up the lease", "NOW opts out of the handover")
 		}
 	}
 	c.requireServing() // the announced exit starts an election

@@ -258,6 +258,16 @@ func (a *AOF) Written() int64 {
 	return a.written.Load()
 }
 
+// WriteDelay returns for how long bytes have been waiting to be written to the file, or 0 if none are.
+func (a *AOF) WriteDelay() time.Duration {
+	if s := a.writer.Load(); s != nil {
+		if since := s.pendingSince.Load(); since != 0 {
+			return time.Duration(a.age() - since)
+		}
+	}
+	return 0
+}
+
 // Overdue reports whether clients must be throttled. Under everysec, a write has been postponed for more than two seconds, and
 // the fsync of a rotation does not count. Under always, replies have waited for one write or fsync for longer than alwaysPatience.
 func (a *AOF) Overdue() bool {

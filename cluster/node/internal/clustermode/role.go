@@ -110,7 +110,7 @@ func (c *Mode) localReport() core.Local {
 	report := c.Shard.Step(s).Report
 	report.Unarchived = c.feed.Unarchived()
 	_, diskWait := c.Disk.Oldest()
-	report.DiskWait = core.Mono(diskWait)
+	report.DiskWait, report.AOFDelay = core.Mono(diskWait), core.Mono(c.AOF.WriteDelay())
 	if r := c.shared.replica.Load(); r != nil {
 		report.SharedPending = r.Status().PendingVoterVersion
 	}
