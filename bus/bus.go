@@ -19,12 +19,12 @@
 // # Sizes of frames, in bytes (measured by TestFrameSizes, which fails when this table is wrong)
 //
 //	message                                     bytes
-//	ping, no news                                 180
-//	ping, 6 node rows                             852
-//	lease request                                 181
-//	vote request                                  198
-//	accept, record of 3 members                   283
-//	node row alone                                112
+//	ping, no news                                 182
+//	ping, 6 node rows                             860
+//	lease request                                 183
+//	vote request                                  200
+//	accept, record of 3 members                   285
+//	node row alone                                113
 //	table hashes (64 buckets)                     634
 //	publish, 16-byte channel, 64-byte payload     142
 package bus

@@ -43,3 +43,21 @@ func TestNewEraStartsFromTheNewestRecordInReach(t *testing.T) {
 	require.NotZero(t, Era(x.m.voterVer))
 	require.Equal(t, removal.ISR, x.m.rec(removal.Shard).ISR)
 }
+
+func TestRecoveryWaitsForSlotMapsAndIgnoresOtherEras(t *testing.T) {
+	in := newComponentInputs()
+	r := recovery{env: &in.env, members: &in.members, live: &in.live, chosen: &in.chosen, voter: &voterState{}, out: &in.out}
+	r.begin("test", 0)
+	require.False(t, r.complete())
+
+	foreign := *in.chosen.rec(nid(12))
+	foreign.Epoch, foreign.VoterVer = 9, 1<<eraCount
+	for _, i := range []byte{2, 3} {
+		r.onAnswer(in.peer(i), &bus.Frozen{Ballot: r.request.Ballot, Regs: []bus.Register{{Shard: foreign.Shard, Rec: foreign}}})
+	}
+	require.Empty(t, r.merged.regs)
+	in.peer(2).slotVer = in.chosen.slots.ver + 1
+	require.False(t, r.complete())
+	in.chosen.slots.ver++
+	require.True(t, r.complete())
+}

@@ -195,7 +195,7 @@ func (m *Machine) compare(p *peer, msg *bus.Msg) {
 		return
 	}
 	p.mismatch++
-	if p.mismatch < 2 || m.now-p.askedAt < m.pingEvery()/2 {
+	if p.mismatch < 2 || m.now-p.askedAt < m.pingEvery()/2 || m.exchangeWouldQueue() {
 		return
 	}
 	if (!m.members.fullMesh() || m.members.largeMesh()) && m.now-m.comparedAt < m.pingEvery()/2 {
@@ -221,8 +221,15 @@ func (m *Machine) onBuckets(p *peer, b *bus.Buckets) {
 	}
 }
 
+// exchangeWouldQueue reports whether a save has been pending for T. Tables differ for as long as it is, and the repeated exchanges
+// would pile up behind it, and then fill this node's links just when it needs them.
+func (m *Machine) exchangeWouldQueue() bool { return m.queued() > m.t() }
+
 // sendTable sends the rows and records of the buckets in mask, in pieces.
 func (m *Machine) sendTable(p *peer, mask, want uint64) {
+	if m.exchangeWouldQueue() {
+		return
+	}
 	rows, recs := 0, 0
 	for _, q := range m.members.nodes {
 		rows += int(mask >> (q.row.ID[0] % bus.HashBuckets) & 1)

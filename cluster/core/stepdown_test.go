@@ -132,3 +132,11 @@ func TestWhenAPendingSaveCountsAsHung(t *testing.T) {
 		require.Equal(t, tc.hung, rules{}.saveHangs(tc.age, tc.aofDelay, timeout, tc.stopping), "%+v", tc)
 	}
 }
+
+// A background sync can fail while no save is pending. Later messages could then rely on state that is lost.
+func TestFailedSaveHoldsBackLaterEffects(t *testing.T) {
+	n, _, replica := sixWithData(t)
+	save := replica.m.Step(n.now, Input{Kind: InSaveFailed}).Save
+	require.NotNil(t, save)
+	require.False(t, replica.m.Leaving(), "a replica exits at once")
+}

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
+	"github.com/sextantdb/sextant/cluster/node/internal/host"
 	"github.com/sextantdb/sextant/cluster/node/internal/logging"
 	"github.com/sextantdb/sextant/cluster/node/internal/remedy"
 	"github.com/sextantdb/sextant/cluster/shard"
@@ -37,7 +38,7 @@ func (n *node) aofSettingsOf(v *config.Values) persist.AOFSettings {
 		Dir: v.Dir, DirName: v.AppendDirname, Filename: v.AppendFilename, Fsync: fsyncPolicies[v.AppendFsync],
 		NoFsyncOnRewrite: v.NoAppendfsyncOnRewrite, RewritePercentage: v.AutoAOFRewritePercentage, RewriteMinSize: v.AutoAOFRewriteMinSize,
 		LoadTruncated: v.AOFLoadTruncated, RDBPreamble: v.AOFUseRDBPreamble, IncrementalSync: v.AOFRewriteIncrementalFsync,
-		Timestamps: v.AOFTimestampEnabled, KeepHistory: v.AOFDisableAutoGC, DeferRelayed: v.ClusterConsistency != config.ConsistencyStrict,
+		Timestamps: v.AOFTimestampEnabled, KeepHistory: v.AOFDisableAutoGC, DeferRelayed: !host.IsStrict(v),
 		Positions: v.ClusterEnabled || v.AOFChecksums, RecordChecksums: v.AOFChecksums, KeyAtStart: v.ClusterEnabled,
 		Compress: v.RDBCompression, Checksum: v.RDBChecksum, Policy: clockPolicy(v), Pace: n.savePace(),
 		MaxPreImageBytes: preImageBound(v),

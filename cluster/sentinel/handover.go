@@ -25,7 +25,7 @@ type catchUp struct {
 	probe    *conn
 	asking   bool   // the primary has yet to report its offset under the pause
 	paused   bool   // the primary has accepted the pause
-	onlyOurs bool   // the primary has reported that nobody else had paused it
+	onlyOurs bool   // the primary has reported that no other client had paused it
 	offset   uint64 // the primary's; 0 if unknown
 	offsetAt Millis
 	deadline Millis // of the current step

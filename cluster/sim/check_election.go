@@ -91,6 +91,7 @@ func (l loss) objection() string {
 		case unreplicated && l.couldWin(q) && (primary || !q.stopping()):
 			role = "could win instead"
 		case unreplicated, primary && l.givesUpCache(q):
+		case !strict && q.data.empty() && l.winner.data.empty(): // all keys have moved to other shards since the write
 		case l.needed(q):
 			role = "must be awaited"
 		case !l.silent(q):

@@ -5,8 +5,8 @@ import "github.com/sextantdb/sextant/bus"
 // frameSize estimates an encoded frame without encoding it; TestSizeEstimate holds it
 // against bus.Codec. Most of a frame is ids of 20 bytes (22 encoded).
 func frameSize(m *bus.Msg) int {
-	const head, id, stat = 53, 22, 106
-	row := func(r *bus.Row) int { return 76 + len(r.IP) + len(r.Host) + len(r.Name) + 3*len(r.Slots) }
+	const head, id, stat = 53, 22, 108
+	row := func(r *bus.Row) int { return 85 + len(r.IP) + len(r.Host) + len(r.Name) + 3*len(r.Slots) }
 	rec := func(r *bus.Rec) int { return 58 + 26*len(r.ISR) }
 	spans := func(ss []bus.SlotSpan) (n int) {
 		for i := range ss {
@@ -35,7 +35,7 @@ func frameSize(m *bus.Msg) int {
 	n := head
 	switch b := m.Body.(type) {
 	case *bus.Ping:
-		n += stat + 14 + len(b.YouAre) + 26*len(b.Bans) + 50*len(b.Fails) + id*len(b.Suspects)
+		n += stat + 14 + len(b.YouAre) + 35*len(b.Bans) + 50*len(b.Fails) + id*len(b.Suspects)
 		if !b.For.IsZero() {
 			n += id
 		}

@@ -35,7 +35,7 @@ type Settings struct {
 
 	Cluster, AppendOnly, FsyncAlways, NoFsyncOnRewrite, SavePoints bool
 
-	DefaultAOF bool // nobody has set appendonly
+	DefaultAOF bool // appendonly has its default value
 }
 
 // MayForgoAOF reports whether the server runs without its AOF if it cannot write one. It then has its snapshots.
