@@ -48,7 +48,8 @@ func (a *Agent) obtainConsent(cmd core.Admin, r core.AdminReply, deadline time.T
 		}
 		cmd.Consent = consent
 		var answered bool
-		if r, answered = a.DoWait(cmd, time.Until(deadline)); !answered {
+		r, answered = a.DoWait(cmd, time.Until(deadline))
+		if !answered {
 			return core.AdminReply{Err: string(errUndecided)}
 		}
 	}

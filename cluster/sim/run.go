@@ -312,7 +312,8 @@ func (w *World) heal() {
 	limit, handedOver := w.p.healLimit(), w.now
 	for w.bad == nil {
 		w.removals = slices.DeleteFunc(w.removals, removal.ended)
-		if len(w.removals) > 0 {
+		congested := slices.Max(w.net.freeA)-w.now > w.p.T/2
+		if len(w.removals) > 0 || congested {
 			last = w.now
 		} else if w.unwell() == "" {
 			w.counts.ConvergedIn = w.now - last
