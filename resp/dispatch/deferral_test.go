@@ -15,6 +15,9 @@ import (
 	"github.com/sextantdb/sextant/resp/server"
 )
 
+// newUntimedRig returns a rig whose commands take no time. A link skips the rest of a batch that has been slow, as on a busy machine.
+func newUntimedRig(t *testing.T) *rig { return newRigWithClock(t, nil, nil, func() int64 { return 1 }) }
+
 // dialLink opens a link, which sends the given marks first.
 func (r *rig) dialLink(marks ...string) *dialed {
 	c := r.dial()
@@ -34,7 +37,7 @@ func linkContext(addr string) string {
 var newBatch = linkContext("10.0.0.1:1000")
 
 func TestRepliesOvertakeOtherBatchesOnALink(t *testing.T) {
-	r := newRig(t, nil, nil)
+	r := newUntimedRig(t)
 	m := newManualCommit(r)
 	link := r.dialLink(forwarding.LinkDefers)
 	link.send(newBatch, "GET other", "INCR a", "GET other", newBatch, "GET a", newBatch, "EXISTS other")
@@ -52,7 +55,7 @@ func TestRepliesOvertakeOtherBatchesOnALink(t *testing.T) {
 }
 
 func TestLinkOfAnEarlierReleaseKeepsItsOrder(t *testing.T) {
-	r := newRig(t, nil, nil)
+	r := newUntimedRig(t)
 	m := newManualCommit(r)
 	link := m.write(r.dialLink(), newBatch, "INCR a", newBatch, "EXISTS other")
 	r.requireHeld(link)
@@ -66,7 +69,7 @@ func TestDeferredRepliesFail(t *testing.T) {
 		server.FailHeld:       {inDoubt, ":0", readInDoubt, inDoubt, declined, skipped, skipped},
 		server.FailHeldWrites: {inDoubt, ":0", ":1", inDoubt, ":1", ":0", ":0"},
 	} {
-		r := newRig(t, nil, nil)
+		r := newUntimedRig(t)
 		newManualCommit(r)
 		link := r.dialLink(forwarding.LinkDefers)
 		link.send(newBatch, "INCR a", "EXISTS other", newBatch, "EXISTS a", "INCR b", newBatch, "EXISTS b", "EXISTS other")
@@ -78,7 +81,7 @@ func TestDeferredRepliesFail(t *testing.T) {
 }
 
 func TestClosingLinkSendsItsDeferredRepliesFirst(t *testing.T) {
-	r := newRig(t, nil, nil)
+	r := newUntimedRig(t)
 	m := newManualCommit(r)
 	link := r.dialLink(forwarding.LinkDefers)
 	link.send(newBatch, "INCR a", newBatch, "EXISTS other").want("<1", ":0")
@@ -89,7 +92,7 @@ func TestClosingLinkSendsItsDeferredRepliesFirst(t *testing.T) {
 }
 
 func TestDeferredRepliesAreBounded(t *testing.T) {
-	r := newRig(t, nil, nil)
+	r := newUntimedRig(t)
 	m := newManualCommit(r)
 	const size = 3 << 20
 	m.write(r.dial(), "SETRANGE big "+strconv.Itoa(size-1)+" x")
@@ -129,7 +132,7 @@ func TestDeferredWriteWaitsForTheLog(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, nil, nil)
+			r := newUntimedRig(t)
 			m := newManualCommit(r)
 			m.unwritten.Store(1)
 			link := r.dialLink(forwarding.LinkDefers)
