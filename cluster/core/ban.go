@@ -1,7 +1,6 @@
 package core
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/sextantdb/sextant/bus"
@@ -51,13 +50,13 @@ func (t *membership) ban(b bus.Ban) {
 	t.bans = slices.Insert(t.bans, i, ban{b.ID, b.Admission, t.now + min(Mono(b.LeftMs)*Millisecond, t.cfg.BanTime)})
 }
 
-// unban reports whether the node had a ban.
-func (t *membership) unban(id bus.NodeID) bool {
-	i, exists := t.banIndex(id)
-	if exists {
+// unban drops a node's ban, and returns when it would have ended, or 0 if there was none.
+func (t *membership) unban(id bus.NodeID) (until Mono) {
+	if i, exists := t.banIndex(id); exists {
+		until = t.bans[i].until
 		t.bans = slices.Delete(t.bans, i, i+1)
 	}
-	return exists
+	return until
 }
 
 // expireBans reports whether a ban has ended.
@@ -77,10 +76,11 @@ func (t *membership) runningBans() (bans []bus.Ban) {
 	return bans
 }
 
-// missedBans returns the bans that the sender of these rows has missed.
+// missedBans returns the bans that the sender of these rows has missed. A newer row shows that the node has run since its removal, and
+// a member of release 0.11.0 may have met it again without numbering the admission.
 func (t *membership) missedBans(rows []bus.Row) (missed []bus.Ban) {
 	for i := range rows {
-		if b, _ := t.banOf(rows[i].ID); t.excludes(&rows[i]) {
+		if b, _ := t.banOf(rows[i].ID); t.excludes(&rows[i]) && rows[i].Ver < b.Admission {
 			missed = append(missed, b)
 		}
 	}
@@ -94,11 +94,24 @@ func (t *membership) admitted(row bus.Row) *bus.Row {
 	return &row
 }
 
+// dropBansIfOutside precedes the admission of a node. If this node is alone or has no quorum, it may have forgotten the very cluster that
+// it is joining, whose members would obey its bans and forget each other.
+func (m *Machine) dropBansIfOutside(met bus.NodeID) {
+	outside := len(m.members.nodes) == 1 || m.formed() && !m.live.quorumResponsive()
+	if outside && len(m.members.bans) > 0 {
+		m.members.bans = slices.DeleteFunc(m.members.bans, func(b ban) bool { return b.id != met })
+		m.save("self")
+	}
+}
+
 // applyBan forgets a node, unless it has been met since the ban. origin is true on the node that has received CLUSTER FORGET.
 func (m *Machine) applyBan(b bus.Ban, origin bool) {
 	p := m.members.find(b.ID)
-	if p != nil {
-		b.Admission = cmp.Or(b.Admission, admissionOf(&p.row))
+	if p != nil && b.Admission == 0 { // from release 0.11.0
+		if m.now < p.liftedBanEnd {
+			return // the sender may be repeating that ban
+		}
+		b.Admission = admissionOf(&p.row)
 	}
 	known, running := m.members.banOf(b.ID)
 	outdated := running && b.Admission <= known.Admission || p != nil && b.Admission < p.row.Admission

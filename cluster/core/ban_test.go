@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/bus"
 )
 
 // forgetEverywhere sends CLUSTER FORGET of x to the other running nodes.
@@ -119,4 +121,56 @@ func TestBanOutlastsARestartOfAllThatHaveIt(t *testing.T) {
 	for _, x := range n.nodes {
 		require.True(t, x == dead || x.m.members.find(dead.id) == nil, "node %d lists it", x.i)
 	}
+}
+
+func TestStoredBanExpiresWhileItsMemberIsDown(t *testing.T) {
+	n := newNet(t, 6, 2*Second)
+	n.create(3, 1)
+	added, member := n.nodes[3], n.nodes[4]
+	n.run(5 * Second)
+	n.forgetEverywhere(added, added.id.String())
+	member.kill()
+	n.run(banTime + Second)
+	member.start(true)
+	require.False(t, member.m.members.banned(added.id))
+}
+
+func TestRemovedNodeDoesNotBanTheClusterThatItJoinsAgain(t *testing.T) {
+	for name, forgotten := range map[string][]int{"all members": {0, 1, 2, 4, 5}, "all but its primary": {1, 2, 4, 5}} {
+		t.Run(name, func(t *testing.T) {
+			n := newNet(t, 6, 2*Second)
+			n.create(3, 1)
+			removed, entry := n.nodes[3], n.nodes[1]
+			n.run(5 * Second)
+			n.forgetEverywhere(removed, removed.id.String())
+			for _, i := range forgotten {
+				removed.ok(Admin{Kind: AdminForget, Node: n.nodes[i].id.String(), Replaced: true})
+			}
+			n.run(15 * Second)
+			removed.ok(Admin{Kind: AdminMeet, IP: "127.0.0.1", Port: entry.cfg.Port, CPort: entry.cfg.CPort})
+			n.run(10 * Second)
+			require.Len(t, entry.m.members.nodes, 6)
+		})
+	}
+}
+
+// Release 0.11.0 numbers neither its bans nor its admissions.
+func TestUnnumberedBansAndAdmissions(t *testing.T) {
+	n := newNet(t, 6, 2*Second)
+	n.create(3, 1)
+	added, member := n.nodes[3], n.nodes[0]
+	n.run(5 * Second)
+	row, notice := member.m.members.find(added.id).row, bus.Ban{ID: added.id, LeftMs: 60000}
+	member.m.applyBan(notice, false)
+	require.Nil(t, member.m.members.find(added.id))
+
+	row.Admission = 0
+	require.Len(t, member.m.members.missedBans([]bus.Row{row}), 1)
+	row.Ver++
+	require.Empty(t, member.m.members.missedBans([]bus.Row{row}), "the node has run since, and may have been met")
+
+	member.ok(Admin{Kind: AdminMeet, IP: "127.0.0.1", Port: added.cfg.Port, CPort: added.cfg.CPort})
+	n.run(Second)
+	member.m.applyBan(notice, false)
+	require.NotNil(t, member.m.members.find(added.id))
 }

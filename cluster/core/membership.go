@@ -28,6 +28,8 @@ type peer struct {
 	row     bus.Row
 	hash    uint64 // of row, as included in membership.hash
 	addedAt Mono
+	// liftedBanEnd is when the ban would have ended that the node's admission has lifted; 0 if there was none.
+	liftedBanEnd Mono
 
 	outdated bool // its running process has a release that this one cannot work with
 

@@ -3,6 +3,7 @@ package core
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -165,7 +166,7 @@ func (m *Machine) encode(key string) string {
 		}
 		var bans []string
 		for _, b := range m.members.runningBans() {
-			bans = append(bans, fmt.Sprintf("%s:%d:%d", b.ID, b.Admission, b.LeftMs))
+			bans = append(bans, fmt.Sprintf("%s:%d:%d", b.ID, b.Admission, m.wall+int64(b.LeftMs)))
 		}
 		var open []string
 		for _, o := range m.marks.open {
@@ -345,9 +346,10 @@ func (m *Machine) restoreRecord(r topology.Record) {
 		for text := range strings.SplitSeq(f["bans"], ",") {
 			name, numbers, _ := strings.Cut(text, ":")
 			id, ok := bus.ParseNodeID(name)
-			b := bus.Ban{ID: id}
-			if _, err := fmt.Sscanf(numbers, "%d:%d", &b.Admission, &b.LeftMs); ok && err == nil {
-				m.members.ban(b)
+			var admission uint64
+			var endMs int64
+			if _, err := fmt.Sscanf(numbers, "%d:%d", &admission, &endMs); ok && err == nil && endMs > m.wall {
+				m.members.ban(bus.Ban{ID: id, Admission: admission, LeftMs: uint32(min(endMs-m.wall, math.MaxUint32))})
 			}
 		}
 		for _, o := range strings.Split(f["open"], ",") {

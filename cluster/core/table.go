@@ -2,7 +2,6 @@ package core
 
 import (
 	"cmp"
-
 	"strings"
 
 	"github.com/sextantdb/sextant/bus"
@@ -77,7 +76,8 @@ func (m *Machine) learn(row *bus.Row, origin bool) {
 			return
 		}
 		p = m.add(row.ID)
-		if m.members.unban(row.ID) {
+		p.liftedBanEnd = m.members.unban(row.ID)
+		if p.liftedBanEnd != 0 {
 			m.save("self")
 		}
 	} else if !row.Newer(&p.row) {
@@ -361,6 +361,7 @@ func (m *Machine) admit(row *bus.Row, msg *bus.Msg, addr string) {
 	if m.formed() && m.members.find(row.ID) != nil {
 		m.changed(func(*bus.Row) {}) // the other node may have forgotten this one; see ban.go
 	}
+	m.dropBansIfOutside(row.ID)
 	m.learn(m.members.admitted(*row), true)
 	p := m.members.find(row.ID)
 	if p == nil {
