@@ -75,6 +75,15 @@ func testImportPausesTheReplicasThatSentinelCouldPromote(t *testing.T, to *grid)
 	subscribe("__sentinel__:hello")
 	require.Contains(t, to.ToolFails(dryRun...), replica.Addr())
 
+	replica.Must("ACL", "SETUSER", "default", "+client|pause")
+	from.Must("CONFIG", "SET", "repl-diskless-sync-delay", 3600) // holds the import between its plan and its copy
+	automatic := startImport(to, from.Addr(), "--cutover")
+	automatic.await("Also pause the replicas")
+	replica.Must("ACL", "SETUSER", "default", "-client|pause")
+	from.Must("CONFIG", "SET", "repl-diskless-sync-delay", 0)
+	automatic.await("attempt 3 of 3 failed", replica.Addr(), "The target was not rolled back")
+	require.Equal(t, 1, automatic.Code(proc.Patience))
+
 	im := startImport(to, from.Addr())
 	im.await("a cutover will fail", "Ready")
 	im.Signal(syscall.SIGUSR1)
@@ -94,7 +103,15 @@ func testImportPausesTheReplicasThatSentinelCouldPromote(t *testing.T, to *grid)
 	require.False(t, isPaused(from) || isPaused(replica))
 
 	dead.Kill()
-	require.NoError(t, front.Close())
+	from.Await("has lost a replica", func() bool {
+		return !strings.Contains(from.Do("INFO", "replication"), fmt.Sprintf("port=%d,", front.Addr().(*net.TCPAddr).Port))
+	})
+	im.Signal(syscall.SIGUSR1)
+	im.await("attempt 3 of 3 failed", "gone for good")
+	require.False(t, isPaused(from))
+
+	dead.Start()
+	dead.Must("CONFIG", "SET", "replica-priority", 0)
 	cutOff.Must("CONFIG", "SET", "masterauth", "wrong")
 	cutOff.Must("CLIENT", "KILL", "TYPE", "master")
 	im.Signal(syscall.SIGUSR1)

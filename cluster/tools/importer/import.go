@@ -274,6 +274,8 @@ func (im *importer) run(ctx context.Context) (Imported, error) {
 	case u == nil:
 	case altered:
 		advice = u.Keep("the copy is complete apart from those keys") + "\n" + advice
+	case errors.Is(err, errCannotPause):
+		advice = u.Keep("only the cutover has failed") + "\n" + advice
 	default:
 		advice = im.abandon(ctx, u) + "\n" + advice
 	}

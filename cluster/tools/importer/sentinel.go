@@ -18,8 +18,13 @@ import (
 // sentinelChannel is the channel to which every Sentinel subscribes on the servers that it monitors.
 const sentinelChannel = "__sentinel__:hello"
 
-const sentinelAdvice = "Let the tool reach that replica with the source's login, or run SENTINEL REMOVE on every Sentinel. " +
-	"If there is no Sentinel, grant the source's user +pubsub|numsub."
+const sentinelAdvice = "Let the tool reach that replica with the source's login. If the replica is gone for good, run SENTINEL REMOVE " +
+	"on every Sentinel. The source's user may need +pubsub|numsub to see that no Sentinel monitors the source."
+
+var (
+	errCannotPause = errors.New("cannot be paused")
+	errIsPrimary   = errors.New("that address leads to the source's primary")
+)
 
 // mayHaveSentinel is false only if the primary shows that no Sentinel monitors it. info is its INFO.
 func mayHaveSentinel(ctx context.Context, primary *session.Remote, info map[string]string) bool {
@@ -40,8 +45,9 @@ func replicasIn(info map[string]string) (addrs []string) {
 	return addrs
 }
 
-// promotableReplicas returns connections in nodes to the replicas of primary that Sentinel could promote. It fails if one of them cannot be
-// paused. Any goroutine may call it.
+// promotableReplicas returns connections in nodes to the replicas of primary that Sentinel could promote. It fails with errCannotPause if
+// one of them cannot be paused. That includes a replica that is down, because Sentinel can promote it when it returns. Any goroutine may
+// call it.
 func (s *sourceShard) promotableReplicas(ctx context.Context, nodes *session.Session, primary *session.Remote) (rs []*session.Remote, _ error) {
 	if s.clustered {
 		return nil, nil
@@ -51,17 +57,21 @@ func (s *sourceShard) promotableReplicas(ctx context.Context, nodes *session.Ses
 		return nil, err
 	}
 	connected := replicasIn(info)
-	addrs := slices.Clone(connected)
-	for addr := range s.seenReplicas.Range { // Sentinel also promotes a replica whose link has broken
+	for _, addr := range connected {
+		s.seenServers.Store(addr, true)
+	}
+	var addrs []string
+	for addr := range s.seenServers.Range { // Sentinel also promotes a replica whose link has broken, or a former primary
 		addrs = append(addrs, addr.(string))
 	}
 	slices.Sort(addrs)
-	for _, addr := range slices.Compact(addrs) {
+	for _, addr := range addrs {
 		r, err := promotable(ctx, nodes, addr, info["master_replid"])
-		gone := !slices.Contains(connected, addr) && session.ErrorCode(err) == ""
-		if err != nil && !gone {
-			return nil, fmt.Errorf("a Sentinel may promote the source's replica %s, which cannot be paused: %s. %s", addr, session.Explain(err), sentinelAdvice)
-		} else if r != nil {
+		switch {
+		case errors.Is(err, errIsPrimary) && !slices.Contains(connected, addr): // the cutover pauses it as the primary
+		case err != nil:
+			return nil, fmt.Errorf("a Sentinel may promote the source's replica %s, which %w: %s. %s", addr, errCannotPause, session.Explain(err), sentinelAdvice)
+		case r != nil:
 			rs = append(rs, r)
 		}
 	}
@@ -80,8 +90,10 @@ func promotable(ctx context.Context, s *session.Session, addr, history string) (
 		return nil, err
 	case info["slave_priority"] == "0":
 		return nil, nil
-	case info["role"] == "master" || info["master_replid"] != history:
+	case info["master_replid"] != history:
 		return nil, errors.New("the server at that address has not synchronized with the source")
+	case info["role"] == "master":
+		return nil, errIsPrimary
 	}
 	if err := session.CheckPermissions(ctx, []*session.Remote{r}, "client|pause", "client|unpause"); err != nil {
 		return nil, err

@@ -50,7 +50,8 @@ func TestACutoverNeedsEveryReplicaThatSentinelMayPromote(t *testing.T) {
 	}{
 		"a replica of the source":         {"role:slave\r\nmaster_replid:ours\r\n", true, ""},
 		"a replica of another server":     {"role:slave\r\nmaster_replid:theirs\r\n", true, "has not synchronized"},
-		"the source under another name":   {"role:master\r\nmaster_replid:ours\r\n", true, "has not synchronized"},
+		"the source under another name":   {"role:master\r\nmaster_replid:ours\r\n", true, "leads to the source's primary"},
+		"a replica that has restarted":    {"role:slave\r\nmaster_replid:new\r\n", false, "has not synchronized"},
 		"a former replica that is locked": {"-NOAUTH Authentication required.", false, "cannot be paused"},
 	} {
 		port := fakeServer(t, map[string]string{"INFO": c.replicaInfo})
@@ -58,7 +59,7 @@ func TestACutoverNeedsEveryReplicaThatSentinelMayPromote(t *testing.T) {
 		if c.connected {
 			info += fmt.Sprintf("slave0:ip=127.0.0.1,port=%d,state=online\r\n", port)
 		} else {
-			source.seenReplicas.Store(fmt.Sprint("127.0.0.1:", port), true)
+			source.seenServers.Store(fmt.Sprint("127.0.0.1:", port), true)
 		}
 		s := new(session.Session)
 		t.Cleanup(s.Disconnect)
@@ -72,4 +73,28 @@ func TestACutoverNeedsEveryReplicaThatSentinelMayPromote(t *testing.T) {
 		require.NoError(t, err, name)
 		require.Len(t, replicas, 1, name)
 	}
+}
+
+func TestAfterAFailoverACutoverNeedsTheFormerPrimary(t *testing.T) {
+	s := new(session.Session)
+	t.Cleanup(s.Disconnect)
+	resolve := func(replies map[string]string) *session.Remote {
+		r, err := s.Resolve(t.Context(), fmt.Sprint("127.0.0.1:", fakeServer(t, replies)))
+		require.NoError(t, err)
+		return r
+	}
+	const info = "role:master\r\npubsub_channels:1\r\nmaster_repl_offset:1\r\nmaster_replid:"
+	former, promoted := resolve(map[string]string{"INFO": info + "old\r\n"}), resolve(map[string]string{"INFO": info + "new\r\n"})
+	source := new(sourceShard)
+	follow := func(primary *session.Remote) error {
+		source.primary = primary
+		_, err := source.head(t.Context())
+		require.NoError(t, err)
+		_, err = source.promotableReplicas(t.Context(), s, primary)
+		return err
+	}
+	require.NoError(t, follow(former))
+	err := follow(promoted)
+	require.ErrorIs(t, err, errCannotPause)
+	require.ErrorContains(t, err, former.Addr)
 }

@@ -39,8 +39,8 @@ type sourceShard struct {
 
 	primary *session.Remote
 	locator follow.Locator
-	// seenReplicas has the address of each replica that has been connected during the import. The cutover reads it too.
-	seenReplicas sync.Map
+	// seenServers has the address of each primary and connected replica that the shard has had during the import. The cutover reads it too.
+	seenServers sync.Map
 }
 
 // surveySource returns the shards of the source and their number of keys.
@@ -163,9 +163,10 @@ func (s *sourceShard) head(ctx context.Context) (int64, error) {
 			return 0, err
 		}
 	}
+	s.seenServers.Store(s.primary.Addr, true)
 	for _, addr := range replicasIn(info) {
 		s.locator.AddCandidate(addr)
-		s.seenReplicas.Store(addr, true)
+		s.seenServers.Store(addr, true)
 	}
 	s.locator.History = info["master_replid"]
 	return strconv.ParseInt(info["master_repl_offset"], 10, 64)
