@@ -127,7 +127,8 @@ func New(d Deps) (*Mode, error) {
 	c.shared = newSharedState(d.Env, d.SavedShared, a, pubLinks{c.wire}, d.Shard.Filling)
 	data := &ownCopy{d.Config, d.Store, d.Repl.Stream, c.servesReaders}
 	c.scriptCopy = &scriptCopier{
-		scripts: d.Scripts, view: a.nextView.Load, dialer: dialer, resume: func() { c.endpoint.ScriptsCopied() }, wake: make(chan struct{}, 1),
+		scripts: d.Scripts, view: a.nextView.Load, dial: dialer.dialMember,
+		resume: func() { c.endpoint.ScriptsCopied() }, wake: make(chan struct{}, 1),
 	}
 	c.endpoint = newEndpoint(d.Env, a, dialer, c.shared.mayForward, func() *relay { return c.relay }, data, c.scriptCopy)
 	c.relay = newRelay(a, pubLinks{c.wire}, d.Shard, c.endpoint, c.shared.receive, c.tickets)

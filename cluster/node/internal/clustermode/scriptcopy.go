@@ -12,6 +12,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
+	respclient "github.com/sextantdb/sextant/resp/client"
 	"github.com/sextantdb/sextant/resp/lua"
 )
 
@@ -34,7 +35,7 @@ type scriptCopier struct {
 	// Immutable.
 	scripts *lua.Engine
 	view    func() *topology.View
-	dialer  memberDialer
+	dial    func(context.Context, *topology.Node) (*respclient.Client, error)
 	resume  func() // continues the requests that wait while isCopying
 	wake    chan struct{}
 
@@ -59,6 +60,7 @@ func (s *scriptCopier) viewChanged() {
 }
 
 // run asks each member when the cluster bus first connects to it, until it has asked scriptSources of them or quit is closed.
+// Requests wait for the first member that has scripts, or else for all that are connected, but not for a member that is down.
 func (s *scriptCopier) run(quit <-chan struct{}) {
 	var copies sync.WaitGroup
 	defer copies.Wait()
@@ -85,7 +87,8 @@ func (s *scriptCopier) run(quit <-chan struct{}) {
 				})
 			}
 		}
-		if unasked == 0 && finished == len(asked) {
+		awaitsFirstLink := len(asked) == 0 && unasked > 0
+		if finished == len(asked) && !awaitsFirstLink {
 			s.endWait()
 		}
 		select {
@@ -112,7 +115,7 @@ func (s *scriptCopier) copyWithRetries(ctx context.Context, member *topology.Nod
 func (s *scriptCopier) copyFrom(ctx context.Context, member *topology.Node) error {
 	ctx, cancel := context.WithTimeout(ctx, scriptCopyTimeout)
 	defer cancel()
-	conn, err := s.dialer.dialMember(ctx, member)
+	conn, err := s.dial(ctx, member)
 	if err != nil {
 		return err
 	}
