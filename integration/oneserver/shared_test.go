@@ -221,7 +221,10 @@ func TestRevocationOnTheClientPortLasts(t *testing.T) {
 	n.Must("ACL", "SETUSER", "own")
 
 	require.Equal(t, "2", n.Do("ACL", "DELUSER", "deleted", "own", "absent"))
-	n.Must("ACL", "SETUSER", "rotated", "<old", ">new")
+	for _, each := range c.Nodes {
+		each.Must("ACL", "SETUSER", "rotated", "<old", ">new")
+	}
+	require.Contains(t, other.Do("ACL", "SETUSER", "rotated", "<mistyped"), "does not exist")
 	n.Must("CONFIG", "SET", "masterauth", "new", "hz", 30)
 	require.Contains(t, n.Do("CONFIG", "SET", "masterauth", "unused", "hz", "x"), "CONFIG SET failed")
 	require.Contains(t, n.Do("ACL", "SETUSER", "rotated", "off", "bad"), "Syntax error")

@@ -25,6 +25,8 @@ type Call struct {
 	// Elsewhere lists the libraries of all shards, if the call Flushes.
 	Elsewhere []string
 
+	recentPasswords []string // set by SharedPart: ACL SETUSER may remove these even if the user no longer has them
+
 	// Set by Begin.
 	libraries *lua.Libraries
 	users     map[string]string // the rules of those that the call names
@@ -83,11 +85,12 @@ func (o *Overlay) SharedPart(s shared.State, c Call) (Call, bool) {
 		_, ok := s.Get(kind, name)
 		return ok
 	}
+	part := Call{Cmd: c.Cmd}
 	var words [][]byte
 	switch c.Cmd.FullName() {
 	case "ACL|SETUSER":
 		if defines(shared.User, string(c.Argv[2])) {
-			words = c.Argv[2:]
+			words, part.recentPasswords = c.Argv[2:], o.recentPasswords(string(c.Argv[2]))
 		}
 	case "ACL|DELUSER":
 		words = slices.DeleteFunc(slices.Clone(c.Argv[2:]), func(name []byte) bool { return !defines(shared.User, string(name)) })
@@ -102,7 +105,6 @@ func (o *Overlay) SharedPart(s shared.State, c Call) (Call, bool) {
 	if len(words) == 0 {
 		return Call{}, false
 	}
-	part := Call{Cmd: c.Cmd}
 	for _, word := range slices.Concat(c.Argv[:2], words) {
 		part.Argv = append(part.Argv, slices.Clone(word))
 	}
@@ -176,6 +178,9 @@ func (o *Overlay) editUsers(d *shared.Draft, c Call, out *resp.Writer) {
 	names, list, mark := c.userNames(), o.scratchUsers(), out.Len()
 	for _, name := range names {
 		copyUser(d, list, string(name), c.users[string(name)])
+	}
+	if account := list.Get(string(names[0])); account != nil && len(c.recentPasswords) > 0 {
+		c.Argv = c.withoutRepeatedRemovals(account.User().Text())
 	}
 	if !runOn(users.Commands(users.Deps{Users: list, Enforce: func(*command.Ctx, acl.Change) {}}), c, out) {
 		return

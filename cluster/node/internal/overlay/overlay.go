@@ -70,10 +70,11 @@ type Overlay struct {
 	users struct {
 		sync.Mutex
 		applied entries
-		state   shared.State      // of the last Apply
-		local   map[string]string // the rules of the users in the configuration or the ACL file
-		lines   map[string]string // each user's line in the ACL file, as last loaded or saved
-		ignored map[string]string // for each shared user whose edited line was not applied, the line before the edit
+		state   shared.State        // of the last Apply
+		local   map[string]string   // the rules of the users in the configuration or the ACL file
+		lines   map[string]string   // each user's line in the ACL file, as last loaded or saved
+		ignored map[string]string   // for each shared user whose edited line was not applied, the line before the edit
+		removed map[string][]string // for each shared user, the last passwords that shared changes have removed from this node
 	}
 	libraries struct {
 		sync.Mutex
@@ -91,7 +92,7 @@ func New(cfg *config.Config, saved shared.State) *Overlay {
 
 // Attach completes the Overlay. REQUIRES: n.Users has the local users.
 func (o *Overlay) Attach(n Node) {
-	o.node, o.users.local = n, rulesOf(n.Users)
+	o.node, o.users.local, o.users.removed = n, rulesOf(n.Users), map[string][]string{}
 }
 
 // Forget makes the applied entries local changes.

@@ -50,11 +50,13 @@ func (o *Overlay) applyUsers(s shared.State, passwordSet bool) (err error) {
 	defer u.Unlock()
 	set := func(name, rules string, exists bool) bool {
 		if !exists {
+			delete(u.removed, name)
 			if change, ok := o.node.Users.Delete(name); ok {
 				o.node.Enforce(change)
 			}
 			return true
 		}
+		o.recordRemovedPasswordsLocked(name, rules)
 		change, invalid := defineUser(o.node.Users, name, rules)
 		if invalid != nil { // the previous rules may allow what the cluster has revoked
 			err = errors.Join(err, fmt.Errorf("the user %q is disabled because its rules cannot be applied: %w", name, invalid))
