@@ -108,13 +108,18 @@ func (r restriction) refusal(theirs bool) *refusal {
 		detail: "the nodes have no password in common; give them the same requirepass, masterauth or cluster-bus-secret"}
 }
 
-// refusalAfter is refusal for an exchange in which the nodes may have proved a password's hash to each other.
-func (r restriction) refusalAfter(hashProved, theirs bool) *refusal {
-	if !hashProved {
+// refusalAfter is refusal for an exchange in which the nodes may have proved a password's hash to each other. a is the answer in
+// its handshake.
+func (r restriction) refusalAfter(a *answer, hashProved, theirs bool) *refusal {
+	switch {
+	case !hashProved:
 		return r.refusal(theirs)
+	case a[flagsAt]&flagPlaintext == 0:
+		return &refusal{reason: BadProof, theirs: theirs,
+			detail: "the peer runs 0.11.0 or earlier, which proves only a password's hash; upgrade it, or let it join through a member that runs 0.11.0"}
 	}
 	return &refusal{reason: BadProof, theirs: theirs,
-		detail: "a password's hash is not enough to join; the new node needs masterauth or cluster-bus-secret, and a release after 0.11.0"}
+		detail: "a password's hash is not enough to join; the new node needs masterauth or cluster-bus-secret"}
 }
 
 // evidence is what a handshake says about a peer.

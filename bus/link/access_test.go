@@ -112,6 +112,22 @@ func TestDialedHashHolderIsRefusedEvenIfItAdmits(t *testing.T) {
 	require.ErrorContains(t, member.Probe(t.Context(), stranger.addr), "hash is not enough")
 }
 
+func TestRefusalNamesTheReleaseOfAPeerThatProvesOnlyHashes(t *testing.T) {
+	member, old := startGuarded(t, 1, "pw"), startGuarded(t, 2, "pw")
+	var h hello
+	var a answer
+	putHead(h[:], byte(ForControl), AuthNone, Identity{ID: old.id})
+	putHead(a[:], byte(accepted), AuthNone, Identity{ID: member.id})
+	h[flagsAt], a[flagsAt] = flagExchange, flagExchange // as 0.11.0 sets them
+	key := member.keys.public()
+	copy(a.proof(), key[:])
+	near, far := net.Pipe()
+	defer near.Close()
+	go func() { _, _ = old.dialerExchange(far, &h, &a) }()
+	_, err := member.acceptorExchange(near, &h, &a)
+	require.ErrorContains(t, err, "the peer runs 0.11.0")
+}
+
 func TestForgedDisclosureIsRefused(t *testing.T) {
 	forger, member := startGuarded(t, 1), startGuarded(t, 2, "#pw")
 	forger.policy.Store(&Policy{Newcomer: true, Passwords: []Password{{Hash: NewPassword("pw").Hash, Text: "guess"}}})

@@ -144,7 +144,7 @@ func (n *Net) dialerExchange(nc net.Conn, h *hello, a *answer) (keys, error) {
 	trusted := policy.Newcomer || n.isMember(id, e) // before admit, which may record the key
 	// This comes before the acceptor's verdict, so that the key is recorded when the acceptor dials back.
 	if !n.admit(id, o.Restriction, e) {
-		return keys{}, o.Restriction.refusalAfter(hashProved, false)
+		return keys{}, o.Restriction.refusalAfter(a, hashProved, false)
 	}
 	if !v.Admitted && hashProved && trusted && offered[hashed].Text != "" && a[flagsAt]&flagPlaintext != 0 {
 		if err := k.disclose(nc, offered[hashed]); err != nil {
@@ -155,7 +155,7 @@ func (n *Net) dialerExchange(nc net.Conn, h *hello, a *answer) (keys, error) {
 		}
 	}
 	if !v.Admitted {
-		return keys{}, v.Restriction.refusalAfter(hashProved, true)
+		return keys{}, v.Restriction.refusalAfter(a, hashProved, true)
 	}
 	return n.forFrames(k, &o, &v, e), nil
 }
@@ -230,7 +230,7 @@ func (n *Net) acceptorExchange(nc net.Conn, h *hello, a *answer) (keys, error) {
 	case err != nil:
 		return keys{}, fmt.Errorf("link: verdict: %w", err)
 	case !v.Admitted:
-		return keys{}, v.Restriction.refusalAfter(common != nil, false)
+		return keys{}, v.Restriction.refusalAfter(a, common != nil, false)
 	}
 	return n.forFrames(k, &o, &v, e), nil
 }
