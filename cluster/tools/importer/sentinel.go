@@ -70,7 +70,8 @@ func (s *sourceShard) promotableReplicas(ctx context.Context, nodes *session.Ses
 		switch {
 		case errors.Is(err, errIsPrimary) && !slices.Contains(connected, addr): // the cutover pauses it as the primary
 		case err != nil:
-			return nil, fmt.Errorf("a Sentinel may promote the source's replica %s, which %w: %s. %s", addr, errCannotPause, session.Explain(err), sentinelAdvice)
+			return nil, fmt.Errorf("a Sentinel may promote the source's replica %s, which %w: %s. %s",
+				addr, errCannotPause, session.Explain(err), sentinelAdvice)
 		case r != nil:
 			rs = append(rs, r)
 		}
