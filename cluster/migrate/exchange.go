@@ -26,8 +26,10 @@ var emptyPayload = rdb.AppendPayload(nil, &rdb.Value{Type: value.String, Encodin
 type conn struct {
 	*client.Client
 	addr string
-	db   int64 // selected there, -1 = not known
-	used time.Time
+	// login is that of the request that dialled. The connection has its rights, so only requests with the same login may reuse it.
+	login peers.Credentials
+	db    int64 // selected there, -1 = not known
+	used  time.Time
 }
 
 // address is a host and port as dialled, IPv6 included.
@@ -39,10 +41,10 @@ func address(host, port string) string {
 }
 
 // take returns a kept connection, or dials.
-func (m *Mover) take(addr string, timeout time.Duration) (*conn, error) {
+func (m *Mover) take(addr string, login peers.Credentials, timeout time.Duration) (*conn, error) {
 	m.mu.Lock()
 	for i := len(m.mu.idle) - 1; i >= 0; i-- {
-		if c := m.mu.idle[i]; c.addr == addr {
+		if c := m.mu.idle[i]; c.addr == addr && c.login == login {
 			m.mu.idle = append(m.mu.idle[:i], m.mu.idle[i+1:]...)
 			m.mu.Unlock()
 			return c, nil
@@ -60,7 +62,7 @@ func (m *Mover) take(addr string, timeout time.Duration) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &conn{Client: c, addr: addr}, nil
+	return &conn{Client: c, addr: addr, login: login}, nil
 }
 
 // keep puts a connection back.
@@ -118,7 +120,7 @@ func (m *Mover) exchange(h *handover) resp.Error {
 		return m.transfer(h)
 	}
 	for again := true; ; again = false {
-		c, err := m.take(h.addr, h.timeout)
+		c, err := m.take(h.addr, h.login, h.timeout)
 		if err != nil {
 			return dialFailure(err)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/sextantdb/sextant/cluster/membership/peers"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/commandtest"
@@ -111,7 +112,7 @@ func (s *target) port() string { _, p, _ := net.SplitHostPort(s.Addr().String())
 func (s *target) connect(t *testing.T, m *Mover) {
 	var both []*conn
 	for range 2 {
-		c, err := m.take(s.Addr().String(), time.Minute)
+		c, err := m.take(s.Addr().String(), peers.Credentials{}, time.Minute)
 		require.NoError(t, err)
 		both = append(both, c)
 	}
@@ -300,7 +301,7 @@ func TestIdleConnectionsAreBounded(t *testing.T) {
 	_, m := bench(t, false)
 	var all []*conn
 	for range maxIdle + 5 {
-		c, err := m.take(s.Addr().String(), time.Minute)
+		c, err := m.take(s.Addr().String(), peers.Credentials{}, time.Minute)
 		require.NoError(t, err)
 		all = append(all, c)
 	}
@@ -340,5 +341,21 @@ func TestKeysOfMigrate(t *testing.T) {
 			keys = append(keys, string(argv[r.Index]))
 		}
 		require.Equal(t, want, strings.Join(keys, " "), call)
+	}
+}
+
+func TestAConnectionIsReusedOnlyWithItsLogin(t *testing.T) {
+	s := newTarget(t)
+	client, _ := bench(t, false)
+	client.Do("SET", "a", "1")
+	for _, step := range []struct {
+		login string
+		dials bool
+	}{{"AUTH2 member ticket", true}, {"", true}, {"AUTH2 member wrong", true}, {"AUTH2 member ticket", false}, {"", false}} {
+		done := client.Do(strings.Fields("MIGRATE 127.0.0.1 " + s.port() + " a 0 60000 COPY " + step.login)...)
+		reply, _, _ := strings.Cut(done.String(), "\n")
+		require.Equal(t, "OK", reply)
+		_, conns := s.told()
+		require.Equal(t, step.dials, conns > 0, step.login)
 	}
 }

@@ -102,7 +102,7 @@ func (m *Mover) connect(h *handover, name string) (*conn, resp.Error) {
 	}
 	hello = append(hello, []string{"CLIENT", "SETNAME", name})
 	for {
-		c, err := m.take(h.addr, h.timeout)
+		c, err := m.take(h.addr, h.login, h.timeout)
 		if err != nil {
 			return nil, dialFailure(err)
 		}
