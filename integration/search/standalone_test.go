@@ -26,6 +26,8 @@ func TestANewClusterNodeRefusesFilesThatItWouldLoadIncompletely(t *testing.T) {
 		"rule in an RDB":         {"no", series + splitRule, "compaction rules"},
 		"rule in a transaction":  {"yes", series + "MULTI; SET a 1; " + splitRule + "; EXEC", "compaction rules"},
 		"rule in a base only":    {"yes", series + splitRule + "; BGREWRITEAOF", "compaction rules"},
+		"deleted rule":           {"yes", series + splitRule + "; TS.DELETERULE {a}1 {b}", "BGREWRITEAOF"},
+		"deleted and rewritten":  {"yes", series + splitRule + "; TS.DELETERULE {a}1 {b}; BGREWRITEAOF", ""},
 		"rule in one slot":       {"no", series + "TS.CREATERULE {a}1 {a}2 AGGREGATION sum 10", ""},
 		"emptied database":       {"yes", otherDatabase, "BGREWRITEAOF"},
 		"swapped database":       {"yes", "SET a 1; SWAPDB 0 1", "BGREWRITEAOF"},

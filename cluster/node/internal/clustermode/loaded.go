@@ -31,9 +31,12 @@ func (c *Mode) CheckLoaded(loaded shard.Loaded, replayedSplitRule bool) error {
 	if lost == nil {
 		return nil
 	}
-	return fmt.Errorf("the data in %s comes from a standalone server, and a cluster node would lose %s. Run SAVE on the standalone server, "+
-		"start the cluster node in an empty directory, and load the RDB file with sextant cluster restore",
-		c.Config.Now().Dir, strings.Join(lost, " and "))
+	remedy := "Run SAVE on the standalone server, start the cluster node in an empty directory, and load the RDB file with sextant cluster restore"
+	if replayedSplitRule {
+		remedy += ". The AOF also records deleted rules; run BGREWRITEAOF on the standalone server to remove them"
+	}
+	return fmt.Errorf("the data in %s comes from a standalone server, and a cluster node would lose %s. %s",
+		c.Config.Now().Dir, strings.Join(lost, " and "), remedy)
 }
 
 // warnOfRulesAcrossSlots reports the compaction rules that a standalone server's file has brought to a member, and that a cluster cannot apply.
