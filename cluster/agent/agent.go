@@ -68,6 +68,8 @@ type Options struct {
 	Disk *disk.Watch
 	// Leads and ReplicaReads are those of route.Options. Any goroutine may call them.
 	Leads, ReplicaReads func() bool
+	// Asking is that of route.Options. Any goroutine may call it.
+	Asking func(slot.Slot)
 	// GroupCommits returns the number of changes of the key groups, for CLUSTERSCAN. Any goroutine may call it.
 	GroupCommits func() uint64
 

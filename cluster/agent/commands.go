@@ -477,7 +477,7 @@ func clusterSetSlot(a *Agent, c *command.Ctx) {
 	cmd.SlotKeys = a.totalKeys(c.Txn, s)
 	if cmd.Kind == core.AdminSetSlotMigrating && a.mayStrandKeys(c.Txn, &cmd) {
 		c.Fail(resp.Errorf("ERR Slot %d has keys in another database than 0, which a target with release 0.11.0 may leave behind. "+
-			"Upgrade the target, or move the slot with sextant cluster reshard", s))
+			"Upgrade the target, or move the slot with sextant cluster reshard. If the target has already opened the slot, first run sextant cluster fix", s))
 		return
 	}
 	a.askWithin(c, cmd, timeoutMs)
@@ -595,7 +595,7 @@ KEYSLOT <key>
 LINKS
     List the connections to other nodes, one map each:
     direction, node, create-time, events, send-buffer-allocated, send-buffer-used
-LOCALSTATE (SLOTS|PATTERNS|HISTORY|MOVING|RECEIPTS)
+LOCALSTATE (SLOTS|PATTERNS|HISTORY|MOVING|RECEIPTS|LINEAGE)
     Internal: report a part of this node's state to an endpoint or a tool.
 MEET <ip> <port> [<bus-port>]
     Join the node at that address into one cluster with this node.

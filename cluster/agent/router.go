@@ -44,7 +44,7 @@ type routes struct {
 }
 
 func (a *Agent) routeOptions(e Endpoint) route.Options {
-	return route.Options{Host: e.host, ChannelsDown: a.opt.ChannelsDown, Leads: a.opt.Leads, ReplicaReads: a.opt.ReplicaReads}
+	return route.Options{Host: e.host, ChannelsDown: a.opt.ChannelsDown, Leads: a.opt.Leads, ReplicaReads: a.opt.ReplicaReads, Asking: a.opt.Asking}
 }
 
 // Version changes whenever Route may answer differently for another reason than the lease.

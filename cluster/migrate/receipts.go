@@ -12,20 +12,24 @@ import (
 
 // receiptsRecord is a whole topology.Receipts.
 type receiptsRecord struct {
-	Groups uint64              `json:"groups,string"`
-	From   map[string][]string `json:"from"`
+	Groups    uint64              `json:"groups,string"`
+	From      map[string][]string `json:"from"`
+	Histories map[string]string   `json:"histories,omitempty"`
 }
 
 func encodeReceipts(receipts topology.Receipts) *receiptsRecord {
-	r := &receiptsRecord{Groups: receipts.Groups, From: map[string][]string{}}
+	r := &receiptsRecord{Groups: receipts.Groups, From: map[string][]string{}, Histories: map[string]string{}}
 	for shard, slots := range receipts.From {
 		r.From[shard.String()] = encodeRanges(&slots)
+	}
+	for shard, history := range receipts.Histories {
+		r.Histories[shard.String()] = history.String()
 	}
 	return r
 }
 
 func (r *receiptsRecord) decode() (*topology.Receipts, error) {
-	receipts := &topology.Receipts{Groups: r.Groups, From: map[bus.ShardID]slot.Set{}}
+	receipts := &topology.Receipts{Groups: r.Groups, From: map[bus.ShardID]slot.Set{}, Histories: map[bus.ShardID]topology.History{}}
 	for id, ranges := range r.From {
 		shard, ok := bus.ParseNodeID(id)
 		if !ok {
@@ -36,6 +40,9 @@ func (r *receiptsRecord) decode() (*topology.Receipts, error) {
 			return nil, err
 		}
 		receipts.From[shard] = slots
+		if history, known := r.Histories[id]; known {
+			receipts.Histories[shard] = topology.ParseHistory(history)
+		}
 	}
 	return receipts, nil
 }

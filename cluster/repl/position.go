@@ -76,6 +76,19 @@ func (e *Engine) ResumeOffset(r rdb.Replication) {
 	e.data.loadedAt(loadedPosition{at: r, id: h.ID, offset: r.Offset})
 }
 
+// Origin returns the position at which the current history began: that of the data loaded at startup, or of the last promotion.
+// The ID is empty if it is unknown.
+func (e *Engine) Origin() (id string, offset int64) {
+	h, _ := e.Stream.History()
+	switch loaded := e.data.get().loaded; {
+	case h.ID2 != journal.NoID:
+		return h.ID2, h.Second - 1
+	case loaded != nil && loaded.id == h.ID:
+		return loaded.at.ID, loaded.at.Offset
+	}
+	return "", 0
+}
+
 // loadedPosition is the position of the data loaded at startup (at), and the journal's new replication ID and offset at
 // that time. Until the journal advances, a cluster node stores the loaded position in its snapshots, because its peers
 // do not know the new ID.

@@ -87,6 +87,7 @@ func TestRedisCLIReshardHidesNoKeysDuringAnUpgrade(t *testing.T) {
 	out, err = reshard(m.target, old)
 	require.Error(t, err)
 	require.Contains(t, out, "Upgrade the target")
+	require.Contains(t, out, "sextant cluster fix")
 	require.Equal(t, "v", m.target.DoIn(1, "GET", inSlot0("other")))
 }
 

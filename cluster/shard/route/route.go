@@ -23,6 +23,8 @@ type Options struct {
 	Leads func() bool
 	// ReplicaReads reports whether a replica may answer reads after READONLY. Only strict mode calls it.
 	ReplicaReads func() bool
+	// Asking is called before a request is admitted to an importing slot. It may be nil.
+	Asking func(slot.Slot)
 }
 
 // Table is the part of a view that routing needs. It is immutable.
@@ -241,6 +243,9 @@ func (r *Table) Open(mine bool, q *command.RouteQuery) (command.Verdict, bool) {
 	case ok && !mine && r.asks[i].importing && q.Asking:
 		if r.noImport.Has(q.Slot) {
 			return command.Verdict{Kind: command.Refuse, Err: resp.ErrTryAgain}, true
+		}
+		if r.opt.Asking != nil {
+			r.opt.Asking(q.Slot)
 		}
 		return command.Verdict{Kind: command.Importing, Err: resp.ErrTryAgain}, true
 	case mine && r.leaving.Has(q.Slot):

@@ -78,8 +78,12 @@ func (a *Arrivals) Import(slots *slot.Set, source bus.ShardID, earlier map[bus.S
 	merge(a.imported, without(from, &excluded))
 }
 
-// Due reports whether slots have arrived since the last Commit.
-func (a *Arrivals) Due() bool { return len(a.Pending())+len(a.imported) > 0 }
+// Sources returns the former owners of the slots that have arrived since the last Commit.
+func (a *Arrivals) Sources() []bus.ShardID {
+	arrived := a.Pending()
+	merge(arrived, a.imported)
+	return slices.Collect(maps.Keys(arrived))
+}
 
 func unsteadyIn(v *topology.View) slot.Set {
 	unsteady := slot.SetOf(slot.Range{Last: slot.Count - 1})
@@ -96,17 +100,32 @@ func (a *Arrivals) Valid(stored topology.Receipts, groups uint64) topology.Recei
 	if stored.Groups != groups { // a key may have changed its slot
 		stored.From = nil
 	}
-	return topology.Receipts{Groups: groups, From: without(stored.From, &a.unsteady)}
+	valid := topology.Receipts{Groups: groups, From: without(stored.From, &a.unsteady), Histories: map[bus.ShardID]topology.History{}}
+	for shard := range valid.From {
+		if history, known := stored.Histories[shard]; known {
+			valid.Histories[shard] = history
+		}
+	}
+	return valid
 }
 
-// Commit returns the receipts to store. asked is a result of Pending, and drained are those of its slots in which the former owner
-// had no key left.
-func (a *Arrivals) Commit(stored topology.Receipts, groups uint64, asked map[bus.ShardID]slot.Set, drained *slot.Set) topology.Receipts {
+// Answers are what the former owners have said about the slots that have arrived.
+type Answers struct {
+	// Asked is a result of Pending, and Drained are those of its slots in which the former owner had no key left.
+	Asked   map[bus.ShardID]slot.Set
+	Drained slot.Set
+	// Lineages are those of the primaries of Sources, read after Drained.
+	Lineages map[bus.ShardID]topology.Lineage
+}
+
+// Commit returns the receipts to store.
+func (a *Arrivals) Commit(stored topology.Receipts, groups uint64, answers *Answers) topology.Receipts {
 	next := a.Valid(stored, groups)
-	for shard, slots := range asked {
+	before := maps.Clone(next.From)
+	for shard, slots := range answers.Asked {
 		pending, received := a.pending[shard], next.From[shard]
 		for s := range slots.All {
-			if pending.Has(s) && drained.Has(s) {
+			if pending.Has(s) && answers.Drained.Has(s) {
 				received.Add(s)
 			}
 		}
@@ -118,6 +137,15 @@ func (a *Arrivals) Commit(stored topology.Receipts, groups uint64, asked map[bus
 	}
 	merge(next.From, a.imported)
 	clear(a.imported)
+	for shard, slots := range next.From {
+		if slots == before[shard] {
+			continue
+		}
+		delete(next.Histories, shard) // it says nothing about the new slots
+		if l := answers.Lineages[shard]; l.History.End.ID != "" && !l.Foreign.Intersects(&slots) {
+			next.Histories[shard] = l.History
+		}
+	}
 	a.unsteady = unsteadyIn(a.last)
 	return next
 }

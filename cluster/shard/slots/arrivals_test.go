@@ -56,9 +56,9 @@ func TestReceiptsFollowTheHistoryOfASlot(t *testing.T) {
 			case '?':
 				asked = a.Pending()
 			case '!':
-				stored = a.Commit(stored, groups, asked, &first)
+				stored = a.Commit(stored, groups, &Answers{Asked: asked, Drained: first})
 			case '#':
-				stored = a.Commit(stored, groups, asked, new(slot.Set))
+				stored = a.Commit(stored, groups, &Answers{Asked: asked})
 			case 'a':
 				a.Import(&first, formerShard, nil)
 			case 'r':
@@ -76,7 +76,42 @@ func TestReceiptsFollowTheHistoryOfASlot(t *testing.T) {
 func TestAnAtomicJobPassesOnTheReceiptsOfItsSlots(t *testing.T) {
 	a, moved, both := NewArrivals(arrivalView('o')), slot.SetOf(slot.Range{}), slot.SetOf(slot.Range{Last: 1})
 	a.Import(&moved, formerShard, map[bus.ShardID]slot.Set{earlierShard: both, thisShard: both})
-	receipts := a.Commit(topology.Receipts{}, 0, nil, nil)
+	receipts := a.Commit(topology.Receipts{}, 0, &Answers{})
 	require.Equal(t, map[bus.ShardID]slot.Set{formerShard: moved, earlierShard: moved}, receipts.From)
-	require.Equal(t, receipts.From, topology.ParseReceipts(receipts.Words()))
+	require.Equal(t, receipts, topology.ParseReceipts(receipts.Words()))
+}
+
+func TestAReceiptProvesOnlyInheritedKeysOfItsHistoryStale(t *testing.T) {
+	first := slot.SetOf(slot.Range{})
+	drained := topology.Lineage{History: topology.ParseHistory("loaded:10,running:50")}
+	refilled := topology.Lineage{History: drained.History, Foreign: first}
+	for name, c := range map[string]struct {
+		source    topology.Lineage // after the move
+		origin    string           // of the keys that the source has later
+		inherited slot.Set
+		stale     bool
+	}{
+		"the file that the source had loaded":   {drained, "loaded:10", first, true},
+		"a file from before the move":           {drained, "running:20", first, true},
+		"a newer file than the source had":      {drained, "loaded:11", first, false},
+		"a file from after the move":            {drained, "running:51", first, false},
+		"a file of another history":             {drained, "other:5", first, false},
+		"a file without a position":             {topology.Lineage{History: topology.ParseHistory(",running:50")}, "", first, false},
+		"a write since the load":                {drained, "running:20", slot.Set{}, false},
+		"the source had keys when it was asked": {refilled, "running:20", first, false},
+		"the source did not answer":             {topology.Lineage{}, "running:20", first, false},
+	} {
+		v := arrivalView('o')
+		v.Nodes[0].Ranges = []slot.Range{{Last: 1}}
+		a := NewArrivals(v)
+		earlier := topology.Receipts{
+			From:      map[bus.ShardID]slot.Set{formerShard: slot.SetOf(slot.Range{First: 1, Last: 1})},
+			Histories: map[bus.ShardID]topology.History{formerShard: drained.History},
+		}
+		a.Import(&first, formerShard, nil)
+		stored := a.Commit(earlier, 0, &Answers{Lineages: map[bus.ShardID]topology.Lineage{formerShard: topology.ParseLineage(c.source.Words())}})
+		holder := topology.Lineage{History: topology.ParseHistory(c.origin), Foreign: first, Inherited: c.inherited}
+		receipts := topology.ParseReceipts(a.Valid(stored, 0).Words())
+		require.Equal(t, c.stale, receipts.Stale(formerShard, &holder) == first, name)
+	}
 }

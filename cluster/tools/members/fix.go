@@ -75,7 +75,7 @@ func planRepairs(ctx context.Context, s *session.Session, c *session.Cluster, o 
 	}
 	plan.Warnings = check.warnings
 	if slices.ContainsFunc(repairs, func(r manage.Repair) bool { return r.Do == manage.Return }) {
-		plan.Warnf("the keys to return may be the only copies, because the owner has no record of receiving them. If it did receive them, " +
+		plan.Warnf("the keys to return may be the only copies, because nothing proves that the owner has received them. If it has, " +
 			"deleted keys reappear, and --replace overwrites newer values")
 	}
 	for _, problem := range stuck {

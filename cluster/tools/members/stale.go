@@ -6,19 +6,21 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/sextantdb/sextant/bus"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/cluster/tools/session"
+	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
-// dropStaleKeys turns the return of keys into their deletion where the owner has a receipt for them; see topology.Receipts.
+// dropStaleKeys turns the return of keys into their deletion where they are older than a finished move; see topology.Receipts.Stale.
 func (m *mover) dropStaleKeys(ctx context.Context, repairs []manage.Repair) (out []manage.Repair, _ error) {
 	for _, r := range repairs {
 		if r.Do != manage.Return {
 			out = append(out, r)
 			continue
 		}
-		unproven, err := m.withoutReceipt(ctx, &r)
+		unproven, err := m.unprovenSlots(ctx, &r)
 		if err != nil {
 			return nil, err
 		}
@@ -30,36 +32,46 @@ func (m *mover) dropStaleKeys(ctx context.Context, repairs []manage.Repair) (out
 	return slices.DeleteFunc(out, func(r manage.Repair) bool { return r.Slots.Empty() }), nil
 }
 
-// withoutReceipt returns the slots of r for which their owner has no receipt from the shard of r.Peer.
-func (m *mover) withoutReceipt(ctx context.Context, r *manage.Repair) (slot.Set, error) {
+// unprovenSlots returns the slots of r in which r.Peer may have the only copy of a key.
+func (m *mover) unprovenSlots(ctx context.Context, r *manage.Repair) (slot.Set, error) {
 	unproven := r.Slots
-	receipts, err := m.cluster.Remotes[r.Node].CallIn(ctx, 0, session.ReplyTimeout, "CLUSTER", "LOCALSTATE", "RECEIPTS")
-	if code := session.ErrorCode(err); code == "ERR" || code == "NOPERM" { // another server, release 0.11.0 or a restricted user
-		return unproven, nil
-	}
-	if err != nil || len(receipts.Elems) == 0 {
+	receipts, err := m.localState(ctx, r.Node, "RECEIPTS")
+	if err != nil || len(receipts) == 0 {
 		return unproven, err
 	}
-	shard, err := m.cluster.Remotes[r.Peer].CallIn(ctx, 0, session.ReplyTimeout, "CLUSTER", "MYSHARDID")
+	id, err := m.cluster.Remotes[r.Peer].CallIn(ctx, 0, session.ReplyTimeout, "CLUSTER", "MYSHARDID")
 	if err != nil {
 		return unproven, err
 	}
-	for i := 0; i+1 < len(receipts.Elems); i += 2 {
-		if span, ok := slot.ParseRange(receipts.Elems[i+1].Text()); ok && receipts.Elems[i].Text() == shard.Text() {
-			unproven.Subtract(new(slot.SetOf(span)))
-		}
+	lineage, err := m.localState(ctx, r.Peer, "LINEAGE")
+	if err != nil {
+		return unproven, err
 	}
+	shard, _ := bus.ParseNodeID(id.Text())
+	unproven.Subtract(new(topology.ParseReceipts(receipts).Stale(shard, new(topology.ParseLineage(lineage)))))
 	return unproven, nil
 }
 
-// drop checks the receipts again, because the owner may have restarted while the plan awaited its confirmation.
+// localState returns a part of CLUSTER LOCALSTATE, or nothing for another server, release 0.11.0 or a restricted user.
+func (m *mover) localState(ctx context.Context, node, part string) (words []string, _ error) {
+	reply, err := m.cluster.Remotes[node].CallIn(ctx, 0, session.ReplyTimeout, "CLUSTER", "LOCALSTATE", part)
+	if code := session.ErrorCode(err); code == "ERR" || code == "NOPERM" {
+		return nil, nil
+	}
+	for _, word := range reply.Elems {
+		words = append(words, word.Text())
+	}
+	return words, err
+}
+
+// drop checks again, because a node may have restarted or received keys while the plan awaited its confirmation.
 func (m *mover) drop(ctx context.Context, r *manage.Repair) error {
-	unproven, err := m.withoutReceipt(ctx, r)
+	unproven, err := m.unprovenSlots(ctx, r)
 	if err != nil {
 		return err
 	}
 	if !unproven.Empty() {
-		return session.Permanent(errors.New("the owner no longer confirms that it has received slots " + unproven.Brief()))
+		return session.Permanent(errors.New("the nodes no longer confirm that the keys of slots " + unproven.Brief() + " are stale"))
 	}
 	holder, ranges := m.cluster.Remotes[r.Peer], r.Slots.Ranges()
 	if err := holder.Do(ctx, session.AppendRanges([]string{"TRIMSLOTS", "RANGES", strconv.Itoa(len(ranges))}, ranges...)...); err != nil {

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/sextantdb/sextant/cluster/endpoint/gather"
+	"github.com/sextantdb/sextant/cluster/shard/slots/transfer"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/channel"
@@ -17,13 +18,14 @@ import (
 
 // localState describes this node to an entry node.
 type localState struct {
-	agent    *clusterAgent
-	store    *store.Store
-	stream   *journal.Stream
-	channels *channel.Registry
-	scripts  *lua.Engine
-	receipts func() topology.Receipts
-	groups   func() (digest uint64, ok bool)
+	agent     *clusterAgent
+	store     *store.Store
+	stream    *journal.Stream
+	channels  *channel.Registry
+	scripts   *lua.Engine
+	transfers *transfer.Engine
+	origin    func() (id string, offset int64)
+	groups    func() (digest uint64, ok bool)
 }
 
 // localStateCommand returns CLUSTER LOCALSTATE, from which an entry node merges the replies that cover the whole cluster. l is nil
@@ -32,9 +34,9 @@ func localStateCommand(l *localState) command.Command {
 	return command.Command{
 		Container: "CLUSTER", Name: "LOCALSTATE", Since: "7.2.0", Group: command.Cluster, Arity: 3, Flags: command.Admin | command.Loading | command.Stale,
 		Dist: dist.Spec{Traits: dist.Reports},
-		Args: "(part=SLOTS|PATTERNS|HISTORY|MOVING|SCRIPTS|RECEIPTS)", Reply: "[int...] | [bulk...]", Run: l.run,
+		Args: "(part=SLOTS|PATTERNS|HISTORY|MOVING|SCRIPTS|RECEIPTS|LINEAGE)", Reply: "[int...] | [bulk...]", Run: l.run,
 		Refine: func(argv [][]byte, flags command.Flags) command.Flags {
-			if len(argv) == 3 && command.Is(argv[2], "MOVING") {
+			if len(argv) == 3 && (command.Is(argv[2], "MOVING") || command.Is(argv[2], "LINEAGE")) {
 				flags |= command.WholeDB
 			}
 			return flags
@@ -66,14 +68,30 @@ func (l *localState) run(c *command.Ctx) {
 			c.Out.BulkString(digest)
 		}
 	case command.Is(c.Argv[2], "RECEIPTS"):
-		words := l.receipts().Words()
-		c.Out.Array(len(words))
-		for _, word := range words {
-			c.Out.BulkString(word)
-		}
+		writeWords(c.Out, l.transfers.Receipts().Words())
+	case command.Is(c.Argv[2], "LINEAGE"):
+		writeWords(c.Out, l.lineage(c.Txn))
 	default:
 		c.Fail(resp.ErrSyntax)
 	}
+}
+
+func writeWords(out *resp.Writer, words []string) {
+	out.Array(len(words))
+	for _, word := range words {
+		out.BulkString(word)
+	}
+}
+
+// lineage returns the words of this node's topology.Lineage, or none unless it is a leading primary.
+func (l *localState) lineage(t *store.Txn) []string {
+	if !l.agent.View().Leading {
+		return nil
+	}
+	current, offset := l.stream.History()
+	history := topology.History{End: topology.StreamPosition{ID: current.ID, Offset: offset}}
+	history.Origin.ID, history.Origin.Offset = l.origin()
+	return new(l.transfers.Lineage(t, history)).Words()
 }
 
 // visibleSlots writes the version of the slot map, the number of open slots, and the first and last slot of each owned range. It

@@ -83,7 +83,7 @@ func (c *Mode) Parts() Parts {
 		Commands: Commands{
 			agent: c.agent.Agent, transfers: c.transfers, crossShard: c.crossShard, endpoint: c.endpoint,
 			local: &localState{agent: c.agent, store: c.Store, stream: c.Repl.Stream, channels: r.channels, groups: c.groups.Digest, scripts: c.Scripts,
-				receipts: c.transfers.Receipts},
+				transfers: c.transfers, origin: c.Repl.Origin},
 			shared: c.shared, backup: c.backup, wire: c.wire, groups: c.groups, shape: c.shape, feed: c.feed, standby: c.standby,
 		},
 		ScriptsFlushed: c.endpoint.FlushScripts,

@@ -30,7 +30,7 @@ func (c *Mode) agentOptions() agent.Options {
 		Dir: v.Dir, File: v.ClusterConfigFile, DataPresent: c.DataPresent, Disk: c.Disk,
 		DataComplete: c.Recovery.Complete, RestoredFrom: c.Recovery.RestoredFrom, LedIn: c.Recovery.LedIn,
 		Core: coreConfig(v, host.RandomUint64()), Endpoint: preferredEndpoint(v), InSync: c.require,
-		Leads: c.Commits.Leads, ReplicaReads: func() bool { return allowsReplicaReads(c.Config.Now()) },
+		Leads: c.Commits.Leads, ReplicaReads: func() bool { return allowsReplicaReads(c.Config.Now()) }, Asking: c.transfers.NoteAsking,
 		Pulse: c.Pulse.Hear(), Rerouted: c.reroute, ChannelsDown: func() bool { return c.Config.Now().ClusterAllowPubsubshardWhenDown },
 		Publishing: c.takeView, Rerouting: c.transfers.SetView, Tombstones: c.ledger.Tombstones, Conflict: c.slotConflict,
 		Local: c.localReport, Events: c.clusterEvents, Removed: c.formation.removed, Owners: c.transfers,

@@ -180,6 +180,8 @@ type Engine struct {
 
 	loadReported atomic.Bool // ClaimLoaded has returned
 	surveyDue    atomic.Bool
+	// asked has the slots in which this process has admitted a request with ASKING.
+	asked [slot.Count]atomic.Bool
 
 	completed, failed, sentBytes, trimmedKeys stat.Counter
 
@@ -191,6 +193,7 @@ type Engine struct {
 	term       context.Context // cancelled when that term ends
 	endTerm    context.CancelCauseFunc
 	transit    slot.Set // as of the last refresh
+	served     slot.Set // the slots that this process has served as their owner
 	exports    protocol.Exports
 	arrivals   *slots.Arrivals // of the current term; nil on a replica
 	jobs       []*job          // oldest first
@@ -259,6 +262,9 @@ func (e *Engine) changeTerm(term uint64) (changed bool) {
 func (e *Engine) SetView(v *topology.View) {
 	e.mu.Lock()
 	e.table.SetView(v)
+	if v.Leading && v.Serving {
+		e.served.Union(new(slot.SetOf(v.Nodes[v.Me].Ranges...)))
+	}
 	if e.arrivals != nil {
 		e.arrivals.SetView(v)
 		wake(e.receiptsDue)

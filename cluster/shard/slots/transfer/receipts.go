@@ -3,10 +3,10 @@ package transfer
 import (
 	"context"
 	"maps"
-	"slices"
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
+	"github.com/sextantdb/sextant/cluster/shard/slots"
 	"github.com/sextantdb/sextant/cluster/sleep"
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
@@ -50,23 +50,20 @@ func (e *Engine) updateReceipts(units *dispatch.Units) {
 		e.mu.Unlock()
 		return
 	}
-	asked, due := e.arrivals.Pending(), e.arrivals.Due()
+	asked, sources := e.arrivals.Pending(), e.arrivals.Sources()
 	e.mu.Unlock()
-	if !due && maps.Equal(e.Receipts().From, e.Ledger.Receipts().From) {
+	if len(sources) == 0 && maps.Equal(e.Receipts().From, e.Ledger.Receipts().From) {
 		return
 	}
-	var drained slot.Set
-	for shard, slots := range asked {
-		drained.Union(new(e.drainedOn(term, v, shard, slots)))
-	}
+	answers := e.askSources(term, v, asked, sources)
 	revoked := false
 	_ = write(term, units, 0, new(oneSlot(0)), func(c *command.Ctx) error { // it fails only if the term has ended
 		stored, groups := e.Ledger.Receipts(), e.Store.Groups().Digest()
 		e.mu.Lock()
 		revoked = !maps.Equal(e.arrivals.Valid(stored, groups).From, stored.From)
-		next := e.arrivals.Commit(stored, groups, asked, &drained)
+		next := e.arrivals.Commit(stored, groups, answers)
 		e.mu.Unlock()
-		if !maps.Equal(next.From, stored.From) {
+		if !maps.Equal(next.From, stored.From) || !maps.Equal(next.Histories, stored.Histories) {
 			e.Ledger.WriteReceipts(&c.Effects, next)
 		}
 		return nil
@@ -75,6 +72,19 @@ func (e *Engine) updateReceipts(units *dispatch.Units) {
 	if revoked && !e.Files.Logged() && !e.Busy() {
 		e.Files.ScheduleSave()
 	}
+}
+
+func (e *Engine) askSources(ctx context.Context, v *topology.View, asked map[bus.ShardID]slot.Set, sources []bus.ShardID) *slots.Answers {
+	answers := &slots.Answers{Asked: asked, Lineages: map[bus.ShardID]topology.Lineage{}}
+	for shard, arrived := range asked {
+		answers.Drained.Union(new(e.drainedOn(ctx, v, shard, arrived)))
+	}
+	ctx, cancel := context.WithTimeout(ctx, pauseTimeout)
+	defer cancel()
+	for _, shard := range sources {
+		answers.Lineages[shard] = e.lineageOf(ctx, v, shard)
+	}
+	return answers
 }
 
 // prepareReceipt reads the receipts of a job's source, which drops them at the handoff. Call completed if the job succeeds.
@@ -88,7 +98,7 @@ func (e *Engine) prepareReceipt(j *job) (completed func()) {
 	defer cancel()
 	var earlier map[bus.ShardID]slot.Set
 	if replies, err := e.askNode(ctx, &v.Nodes[i], []string{"CLUSTER", "LOCALSTATE", "RECEIPTS"}); err == nil {
-		earlier = topology.ParseReceipts(wordsOf(replies[0]))
+		earlier = topology.ParseReceipts(wordsOf(replies[0])).From
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -112,15 +122,13 @@ func wordsOf(array resp.Value) (words []string) {
 
 // drainedOn returns those of slots in which the primary of shard has no key.
 func (e *Engine) drainedOn(ctx context.Context, v *topology.View, shard bus.ShardID, slots slot.Set) slot.Set {
-	i := slices.IndexFunc(v.Nodes, func(n topology.Node) bool {
-		return n.Shard == shard && n.Role == topology.RolePrimary && n.Health == topology.Online
-	})
-	if i < 0 {
+	primary := onlinePrimary(v, shard)
+	if primary == nil {
 		return slot.Set{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, pauseTimeout)
 	defer cancel()
-	held, err := e.slotsWithKeysOn(ctx, &v.Nodes[i], &slots, "0") // always a count, which a loading node refuses
+	held, err := e.slotsWithKeysOn(ctx, primary, &slots, "0") // always a count, which a loading node refuses
 	if err != nil {
 		return slot.Set{}
 	}
