@@ -22,7 +22,6 @@ type Conn struct {
 	read func(fd uintptr) bool
 	// The writer's.
 	out   moved
-	wait  bool
 	write func(fd uintptr) bool
 }
 
@@ -61,13 +60,13 @@ func New(conn net.Conn) *Conn {
 		n, errno := rawCall(unix.SYS_SENDTO, fd, w.out.p[w.out.n:], unix.MSG_NOSIGNAL)
 		switch {
 		case errno == syscall.EAGAIN:
-			return !w.wait
+			return false
 		case errno != 0:
 			w.out.err = os.NewSyscallError("write", errno)
 			return true
 		}
 		w.out.n += n
-		return !w.wait || w.out.n == len(w.out.p)
+		return w.out.n == len(w.out.p)
 	}
 	return w
 }
@@ -75,14 +74,18 @@ func New(conn net.Conn) *Conn {
 // rawCall reads or writes p, which is not empty.
 func rawCall(call, fd uintptr, p []byte, flags uintptr) (n int, errno syscall.Errno) {
 	for {
-		r, _, errno := syscall.RawSyscall6(call, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)), flags, 0, 0)
-		if errno == 0 {
-			return int(r), 0
-		}
-		if errno != syscall.EINTR {
-			return 0, errno
+		if n, errno = rawCallOnce(call, fd, p, flags); errno != syscall.EINTR {
+			return n, errno
 		}
 	}
+}
+
+func rawCallOnce(call, fd uintptr, p []byte, flags uintptr) (int, syscall.Errno) {
+	n, _, errno := syscall.RawSyscall6(call, fd, uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)), flags, 0, 0)
+	if errno != 0 {
+		return 0, errno
+	}
+	return int(n), 0
 }
 
 // Read waits for bytes, as net.Conn's does.
@@ -95,16 +98,11 @@ func (w *Conn) Read(p []byte) (int, error) {
 }
 
 // Write writes all of p, as net.Conn's does.
-func (w *Conn) Write(p []byte) (int, error) { return w.put(p, true) }
-
-// TryWrite writes what the socket takes now: less than len(p) when it is full.
-func (w *Conn) TryWrite(p []byte) (int, error) { return w.put(p, false) }
-
-func (w *Conn) put(p []byte, wait bool) (int, error) {
+func (w *Conn) Write(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
-	w.out, w.wait = moved{p: p}, wait
+	w.out = moved{p: p}
 	err := w.rc.Write(w.write)
 	if err == nil {
 		err = w.out.err

@@ -20,6 +20,8 @@ func (r replReplies) Written() int64       { return r.n.aof.Written() }
 func (r replReplies) FlushAOF()            { r.n.aof.Expedite() }
 func (r replReplies) InSyncChanged()       { r.n.mode.Poke() }
 
+func (r replReplies) ShareInput(in server.Input) (stop func()) { return r.n.srv.ShareInput(in) }
+
 // commitFollows makes replies wait as appendonly, appendfsync and cluster-consistency require.
 func (n *node) commitFollows(v *config.Values) {
 	n.commitMu.Lock()

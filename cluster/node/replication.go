@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"runtime"
 	"strconv"
 	"time"
 
@@ -40,6 +41,8 @@ func (n *node) replDeps() repl.Deps {
 		TLS: n.peerTLS(peers.Replication), Pause: pause, Follows: n.primaryChanged,
 		DataBytes: n.store.UsedBytes, ClusterMode: n.cfg.Now().ClusterEnabled, Strict: n.newStrict(), Migration: n.migration.apply,
 		ScanTypes: typeScanner(n.store),
+		// The applier must leave a processor to all other goroutines.
+		KeepsThread: n.cfg.Alone && runtime.GOMAXPROCS(0) >= n.loops+2,
 	}
 	if d.ClusterMode {
 		m := shardMembership{func() *topology.View { return n.mode.View() }}

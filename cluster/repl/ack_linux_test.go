@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/bus/wire"
 )
 
 // unreadLink returns a link whose primary does not read, and the primary's end of the connection.
@@ -24,6 +26,7 @@ func unreadLink(t *testing.T, timeout time.Duration) (*link, net.Conn) {
 	conn, err := net.Dial("tcp", listener.Addr().String())
 	require.NoError(t, err)
 	require.NoError(t, conn.(*net.TCPConn).SetWriteBuffer(16<<10))
+	conn, _ = wire.Own(conn)
 	primary, err := listener.Accept()
 	require.NoError(t, err)
 	t.Cleanup(func() { conn.Close(); primary.Close() })

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/sextantdb/sextant/cluster/shard/commit"
+	"github.com/sextantdb/sextant/resp/server"
 )
 
 // This file connects replication and the AOF to commit.Tracker, which decides when a delayed reply may be sent.
@@ -20,6 +21,8 @@ type Replies interface {
 	InSyncChanged()
 	// SendReplies calls f, and sends the replies that f has released on the same goroutine. The caller holds no lock.
 	SendReplies(f func())
+	// ShareInput lets an event loop read a replica's acknowledgements until stop is called.
+	ShareInput(in server.Input) (stop func())
 }
 
 // streamAwaited follows the append of a GETACK, a marker, or a record of a slot move or a cross-shard transaction. A GETACK

@@ -35,6 +35,8 @@ type Deps struct {
 	Apply Applier
 	// Shipped means that writers call Ship after appending, as event loops do. Otherwise a goroutine sends.
 	Shipped bool
+	// KeepsThread lets the applier keep a processor of Go's scheduler while it waits for the stream; see fdwait.Pacer.
+	KeepsThread bool
 
 	// Dial connects to the primary. If nil, the Engine dials TCP from Options.BindSource.
 	Dial func(ctx context.Context, addr, bindSource string) (net.Conn, error)

@@ -166,6 +166,7 @@ func (l *link) openSide() (*timedConn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("Error condition on socket for dual channel replication: %w", err)
 	}
+	raw, _ = wire.Own(raw)
 	l.connMu.Lock()
 	l.side = raw
 	l.connMu.Unlock()
@@ -173,7 +174,7 @@ func (l *link) openSide() (*timedConn, error) {
 		l.closeSide()
 		return nil, l.ctx.Err()
 	}
-	return &timedConn{Conn: raw, wire: wire.New(raw), l: l}, nil
+	return &timedConn{Conn: raw, l: l}, nil
 }
 
 func (l *link) closeSide() {

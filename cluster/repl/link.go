@@ -82,8 +82,8 @@ type link struct {
 	// out orders writes to conn. It is taken before connMu, which is never held during a write.
 	out struct {
 		sync.Mutex
-		wire   *wire.Conn // conn's, or nil
-		unsent []byte     // while out is unlocked, at most one acknowledgement
+		wire   *wire.Socket // conn's, or nil
+		unsent []byte       // while out is unlocked, at most one acknowledgement
 	}
 
 	connMu sync.Mutex
@@ -217,7 +217,6 @@ var errStream = errors.New("the replication stream is corrupt")
 // timedConn keeps the deadline of reads and the time of the last byte up to date, and counts. One goroutine reads.
 type timedConn struct {
 	net.Conn
-	wire    *wire.Conn // nil when it has none
 	l       *link
 	until   time.Time // the deadline that is set
 	timeout time.Duration
@@ -234,11 +233,7 @@ func (c *timedConn) Read(p []byte) (n int, err error) {
 			return 0, err
 		}
 	}
-	if c.wire != nil {
-		n, err = c.wire.Read(p)
-	} else {
-		n, err = c.Conn.Read(p)
-	}
+	n, err = c.Conn.Read(p)
 	if n > 0 {
 		c.l.lastIO.Store(c.l.e.deps.Now())
 		c.l.e.Counters.InputBytes.Add(int64(n))
@@ -270,7 +265,8 @@ func (l *link) attempt() error {
 		}
 		return fmt.Errorf("Error condition on socket for SYNC: %w", err)
 	}
-	conn := &timedConn{Conn: raw, wire: wire.New(raw), l: l}
+	raw, socket := wire.Own(raw)
+	conn := &timedConn{Conn: raw, l: l}
 	l.remoteIP.Store(new(hostOf(raw.RemoteAddr().String())))
 	l.attach(raw)
 	ended := make(chan struct{})
@@ -307,7 +303,7 @@ func (l *link) attempt() error {
 			return fmt.Errorf("leaving the in-sync set: %w", err)
 		}
 	}
-	return l.stream(l.beginStream(from, rest))
+	return l.stream(l.beginStream(from, rest), socket)
 }
 
 // greet sends the first request of a connection. A primary that is full of clients still accepts one that begins with REPLCONF.
@@ -460,7 +456,6 @@ func (l *link) flush() error {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		conn.Close()
 	}
-	_ = conn.SetWriteDeadline(time.Time{}) // it would fail a later TryWrite
 	return err
 }
 
@@ -468,7 +463,8 @@ func (l *link) flush() error {
 func (l *link) attach(conn net.Conn) {
 	l.out.Lock()
 	defer l.out.Unlock()
-	l.out.wire, l.out.unsent = wire.New(conn), nil
+	l.out.wire, _ = conn.(*wire.Socket)
+	l.out.unsent = nil
 	l.connMu.Lock()
 	defer l.connMu.Unlock()
 	l.conn = conn
@@ -619,8 +615,13 @@ const ackBytes = 512 << 10
 
 // stream applies what the primary sends until the connection ends. buf[kept:next] was applied
 // but belongs to a transaction that has not ended, buf[next:end] is not applied.
-func (l *link) stream(conn io.Reader) error {
+func (l *link) stream(conn io.Reader, socket *wire.Socket) error {
 	e := l.e
+	in, err := newReadAhead(l, conn, socket)
+	if err != nil {
+		return err
+	}
+	defer in.close()
 	e.reopenMarker()
 	l.said.Store(nil)
 	l.acks.requested.Store(e.Stream.Offset())
@@ -629,8 +630,6 @@ func (l *link) stream(conn io.Reader) error {
 	l.update((*progress.Link).Stream)
 	l.askAck()
 
-	in := newReadAhead(l, conn)
-	defer in.close()
 	buf := make([]byte, readBytes)
 	kept, next, end := 0, 0, 0
 	var p resp.Parser

@@ -9,7 +9,6 @@ import (
 
 	"github.com/sextantdb/sextant/bus/wire"
 	"github.com/sextantdb/sextant/cluster/shard/progress"
-	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store/journal"
@@ -44,7 +43,7 @@ type Replica struct {
 	id       int64
 	e        *primarySide
 	conn     net.Conn
-	wire     *wire.Conn // conn's; nil when it has none
+	wire     *wire.Socket // conn's; nil when it has none
 	remoteIP string
 	handshake
 	prePsync bool            // came with SYNC: acknowledges nothing
@@ -120,14 +119,15 @@ func beneath(conn net.Conn) net.Conn {
 // admit takes a connection over. start is what it is sent first; with a cursor it is online at
 // once, else it waits for a full sync.
 func (e *primarySide) admit(conn net.Conn, unread, unsent []byte, h handshake, prePsync bool, c *journal.Cursor, start string) *Replica {
+	if t, ok := beneath(conn).(*net.TCPConn); ok && e.opts.Load().DisableTCPNoDelay {
+		_ = t.SetNoDelay(false) // an optimisation: without it all is well too
+	}
+	conn, socket := wire.Own(conn)
 	now := e.deps.Now()
 	r := &Replica{
 		e: e, conn: conn, handshake: h, prePsync: prePsync, unsent: append(append([]byte(nil), unsent...), start...),
 		arrived: now, done: make(chan struct{}), begin: make(chan *transfer, 1), acked: make(chan struct{}, 1), joined: make(chan struct{}),
-		goOn: make(chan struct{}, 1), wire: wire.New(conn), cursor: c, resumed: c, progress: progress.Connect(now), remoteIP: hostOf(conn.RemoteAddr().String()),
-	}
-	if t, ok := beneath(conn).(*net.TCPConn); ok && e.opts.Load().DisableTCPNoDelay {
-		_ = t.SetNoDelay(false) // an optimisation: without it all is well too
+		goOn: make(chan struct{}, 1), wire: socket, cursor: c, resumed: c, progress: progress.Connect(now), remoteIP: hostOf(conn.RemoteAddr().String()),
 	}
 	r.baton.take()
 	r.stuck.Store(c == nil)
@@ -230,54 +230,6 @@ func (e *primarySide) dropAll(why string) {
 	}
 }
 
-// read takes what the replica says until the connection ends.
-func (r *Replica) read(buf []byte) {
-	defer func() {
-		if !r.stays() {
-			r.e.lost(r)
-		}
-	}()
-	const most = 64 << 10 // a replica has nothing longer to say
-	var p resp.Parser
-	var argv [][]byte
-	var kept []byte // the backing array of buf
-	chunk, read := make([]byte, 4<<10), r.conn.Read
-	if r.wire != nil {
-		read = r.wire.Read
-	}
-	var listening bool
-	hear := func() { listening = r.said(argv) }
-	sender := r.e.deps.Replies
-	for {
-		for {
-			args, n, bad := p.Next(buf, argv, resp.Limits{MaxBulk: most})
-			if bad != "" || len(buf) > most {
-				return
-			}
-			if n == 0 {
-				break
-			}
-			argv = args
-			if sender != nil {
-				sender.SendReplies(hear)
-			} else {
-				hear()
-			}
-			if !listening {
-				return
-			}
-			buf = buf[n:]
-		}
-		n, err := read(chunk)
-		if err != nil {
-			return
-		}
-		r.e.Counters.InputBytes.Add(int64(n))
-		kept = append(append(kept[:0], buf...), chunk[:n]...)
-		buf = kept
-	}
-}
-
 // said takes one request and reports whether to go on listening. On this connection nothing is
 // ever answered, so whoever asks for an answer is no replica and is sent away.
 func (r *Replica) said(args [][]byte) bool {
@@ -358,14 +310,6 @@ func (r *Replica) send(p []byte) error {
 	n, err := r.conn.Write(p)
 	r.e.Counters.OutputBytes.Add(int64(n))
 	return err
-}
-
-// write sends all of p, waiting as long as the other end does not read.
-func (r *Replica) write(p []byte) (int, error) {
-	if r.wire != nil {
-		return r.wire.Write(p)
-	}
-	return r.conn.Write(p)
 }
 
 // keepAlive is how often a waiting replica is sent a newline.

@@ -180,7 +180,7 @@ func (r *Replica) sendUpTo(end int64, buf *[]byte) bool {
 		}
 		p = p[:min(int64(len(p)), end-r.sent.Load())]
 		r.offer(p)
-		n, err := r.write(p)
+		n, err := r.conn.Write(p)
 		r.shipped(n)
 		if err != nil {
 			return false

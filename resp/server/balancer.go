@@ -77,24 +77,14 @@ func newBalancer(s *Server) *balancer {
 	for rank := range s.loops {
 		l := s.loops[len(s.loops)-1-rank]
 		l.share.rank, b.order = rank, append(b.order, l)
+		if rank > 0 {
+			l.poll.stopTicks()
+		}
 	}
 	b.sample.Loops = make([]balance.Load, len(s.loops))
 	b.plan.Store(&balance.Plan{Active: 1})
 	b.serving.Store(1)
 	return b
-}
-
-// open gives each loop a stall alarm, and leaves only the leader's tick timer running.
-func (b *balancer) open() (err error) {
-	for _, l := range b.order {
-		if l.watch.alarm, err = newStallAlarm(); err != nil {
-			return err
-		}
-		if l != b.order[0] {
-			l.poll.stopTicks()
-		}
-	}
-	return nil
 }
 
 // ActiveLoops returns the number of loops that the load needs, plus any other loops that have just served requests. Without

@@ -2,9 +2,9 @@ package server
 
 import "slices"
 
-// A reply that waits for a replica becomes due on the goroutine that reads the acknowledgement. At light load the reply's loop is
-// asleep, and waking it costs more than sending the reply. That goroutine therefore takes the loop's place for a moment. It runs
-// no command and no handler hook there, so it cannot block.
+// A reply that waits for a replica becomes due on the goroutine that reads the acknowledgement, unless a loop reads it; see Input. At
+// light load the reply's loop is asleep, and waking it costs more than sending the reply. That goroutine therefore takes the loop's
+// place for a moment. It runs no command and no handler hook there, so it cannot block.
 
 // maxInPlace bounds the connections that another goroutine serves for a loop, because the loop cannot start a round meanwhile.
 const maxInPlace = 16

@@ -155,6 +155,7 @@ func (l *Loop) run() {
 			l.closeScheduled()
 		}
 	}
+	l.srv.inputs.giveBack(l)
 	l.poll.close()
 }
 
@@ -172,7 +173,7 @@ func (l *Loop) round() {
 	l.running.Lock()
 	l.again = false
 	began := l.beginRound()
-	armed := l.watch.arm(l.Mono)
+	armed := (l.srv.balancer != nil || l.readsInputs()) && l.watch.arm(l.Mono)
 	if l.alarm != 0 && l.alarm <= l.Mono {
 		l.alarm = 0
 	}
@@ -196,7 +197,7 @@ func (l *Loop) beginRound() time.Time {
 	began := time.Now()
 	l.NowMs, l.Mono = l.srv.opts.Clock()
 	l.roundBegan = l.Mono
-	if l.srv.balancer != nil {
+	if l.watch.alarm != nil {
 		l.watch.began.Store(l.Mono)
 	}
 	return began
@@ -243,6 +244,11 @@ func (l *Loop) finishRound(began time.Time) {
 		l.share.busyNs.Add(took)
 		if tick && l == b.order[0] {
 			b.tick(l.roundBegan)
+		}
+	}
+	if l.watch.alarm != nil {
+		if tick {
+			l.reviewInputs()
 		}
 		l.watch.began.Store(0)
 	}

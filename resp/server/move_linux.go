@@ -3,7 +3,6 @@
 package server
 
 import (
-	"os"
 	"time"
 	"unsafe"
 
@@ -57,35 +56,6 @@ func (p *poller) sweep() {
 
 // stopTicks turns the tick timer off.
 func (p *poller) stopTicks() { _ = unix.TimerfdSettime(p.tmfd, 0, &unix.ItimerSpec{}, nil) }
-
-// stallAlarm is a timer that can be postponed without waking a thread, which Go's timers cannot.
-type stallAlarm struct {
-	fd   int
-	file *os.File // owns fd
-}
-
-func newStallAlarm() (*stallAlarm, error) {
-	fd, err := unix.TimerfdCreate(unix.CLOCK_BOOTTIME, unix.TFD_CLOEXEC|unix.TFD_NONBLOCK)
-	if err != nil {
-		return nil, os.NewSyscallError("timerfd_create", err)
-	}
-	return &stallAlarm{fd: fd, file: os.NewFile(uintptr(fd), "stall alarm")}, nil
-}
-
-// set replaces the time of the alarm; 0 turns it off. It cannot fail before close.
-func (a *stallAlarm) set(in time.Duration) {
-	spec := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(in))}
-	_, _, _ = unix.RawSyscall6(unix.SYS_TIMERFD_SETTIME, uintptr(a.fd), 0, uintptr(unsafe.Pointer(&spec)), 0, 0, 0)
-}
-
-// wait returns true when the alarm rings, and false after close.
-func (a *stallAlarm) wait() bool {
-	var count [8]byte
-	_, err := a.file.Read(count[:])
-	return err == nil
-}
-
-func (a *stallAlarm) close() { a.file.Close() }
 
 // processCPU returns the CPU time of all threads.
 func processCPU() time.Duration {

@@ -10,13 +10,6 @@ import (
 // socketsMove is false because the goroutines of a stream are bound to its loop. There is no balancer, so the rest is never called.
 const socketsMove = false
 
-type stallAlarm struct{}
-
-func newStallAlarm() (*stallAlarm, error) { return nil, errors.ErrUnsupported }
-func (*stallAlarm) set(time.Duration)     {}
-func (*stallAlarm) wait() bool            { return false }
-func (*stallAlarm) close()                {}
-
 func (*Conn) socketMovable() bool  { return false }
 func (*poller) attach(*Conn) error { return errors.ErrUnsupported }
 func (*poller) abandon(*Conn)      {}

@@ -153,6 +153,9 @@ func (p *poller) serve() {
 		fd := int(ev.Fd)
 		switch fd {
 		case p.evfd:
+			if ev.Pad != 0 { // see watchInput
+				p.loop.pollInput(ev.Pad)
+			}
 			continue
 		case p.alfd:
 			clearCount(fd)
@@ -219,6 +222,18 @@ func (p *poller) unwatch(fd int) {
 	_ = p.ctl(unix.EPOLL_CTL_DEL, fd, 0, 0)
 }
 
+// watchInput polls in, whose events are those of the eventfd with a number. It reports whether that has worked. Any goroutine.
+func (p *poller) watchInput(in sharedInput) bool { return p.controlInput(unix.EPOLL_CTL_ADD, in) }
+
+func (p *poller) unwatchInput(in sharedInput) { p.controlInput(unix.EPOLL_CTL_DEL, in) }
+
+func (p *poller) controlInput(op int, in sharedInput) (ok bool) {
+	_ = in.Control(func(fd uintptr) {
+		ok = unix.EpollCtl(p.epfd, op, int(fd), &unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(p.evfd), Pad: in.id}) == nil
+	})
+	return ok
+}
+
 func (p *poller) close() {
 	p.closing.Lock()
 	defer p.closing.Unlock()
@@ -233,7 +248,7 @@ func (p *poller) close() {
 	}
 	p.epoll.close()
 	if alarm := p.loop.watch.alarm; alarm != nil {
-		alarm.close()
+		alarm.Close()
 	}
 	if p.together != nil {
 		p.together.ring.Close()

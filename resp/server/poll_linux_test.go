@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/store/fdwait"
 )
 
 func TestLoopParksAfterTrafficEnds(t *testing.T) {
@@ -17,10 +19,10 @@ func TestLoopParksAfterTrafficEnds(t *testing.T) {
 		c.send("PING\r\n")
 		c.expect("+PONG\r\n")
 	}
-	// A loop that keeps its thread starts a round every briskWaitMs.
+	// A loop that keeps its thread starts a round every fdwait.ThreadWait.
 	require.Eventually(t, func() bool {
 		before := s.Stats.Rounds.Load()
-		time.Sleep(10 * briskWaitMs * time.Millisecond)
+		time.Sleep(10 * fdwait.ThreadWait)
 		return s.Stats.Rounds.Load() == before
 	}, patience, time.Millisecond)
 }
@@ -32,7 +34,7 @@ func BenchmarkBurstAfterIdle(b *testing.B) {
 	c := dial(b, serve(b, newToy(), func(o *Options) { o.Loops = 1 }))
 	var total time.Duration
 	for b.Loop() {
-		time.Sleep(20 * briskWaitMs * time.Millisecond)
+		time.Sleep(20 * fdwait.ThreadWait)
 		var slowest time.Duration
 		for range 20 {
 			began := time.Now()

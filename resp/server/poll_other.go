@@ -58,6 +58,11 @@ func (p *poller) wait(block bool) {
 // waitsLong is false because this poller does not measure its waits.
 func (p *poller) waitsLong() bool { return false }
 
+// This poller never reads an Input.
+func (p *poller) keepsThread() bool           { return false }
+func (p *poller) watchInput(sharedInput) bool { return false }
+func (p *poller) unwatchInput(sharedInput)    {}
+
 func (p *poller) serve() {}
 
 // send has nothing to gain here.

@@ -3,6 +3,8 @@ package server
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/sextantdb/sextant/store/fdwait"
 )
 
 // This file takes the waiting clients away from a loop whose round takes long, so that gathering them does not make them wait for
@@ -21,11 +23,11 @@ const (
 
 // stallWatch notices the stalls of one loop. The loop keeps postponing an alarm, so nothing wakes up while its rounds are short.
 type stallWatch struct {
-	alarm    *stallAlarm  // immutable; nil without a balancer
-	armedAt  int64        // in Mono; owned by the loop
-	began    atomic.Int64 // the start of the running round in Mono, or 0; written by the loop
-	askedAt  atomic.Int64 // when the guard sent a probe that is still unanswered, in Mono, or 0
-	askedCPU atomic.Int64 // the CPU time of the process at askedAt; written by the guard
+	alarm    *fdwait.Alarm // immutable; nil unless the server guards its loops
+	armedAt  int64         // in Mono; owned by the loop
+	began    atomic.Int64  // the start of the running round in Mono, or 0; written by the loop
+	askedAt  atomic.Int64  // when the guard sent a probe that is still unanswered, in Mono, or 0
+	askedCPU atomic.Int64  // the CPU time of the process at askedAt; written by the guard
 }
 
 // stalled reports whether the loop's running round has taken too long. Any goroutine.
@@ -36,28 +38,47 @@ func (l *Loop) stalled(now int64) bool {
 
 // arm makes sure that the alarm rings if the round that begins now stalls. It reports whether it has set the alarm.
 func (w *stallWatch) arm(now int64) bool {
-	if w.alarm == nil || now-w.armedAt < stallNs {
+	if now-w.armedAt < stallNs {
 		return false
 	}
 	w.armedAt = now
-	w.alarm.set(time.Duration(2 * stallNs))
+	w.alarm.Set(time.Duration(2 * stallNs))
 	return true
 }
 
 func (w *stallWatch) disarm() {
 	w.armedAt = 0
-	w.alarm.set(0)
+	w.alarm.Set(0)
 }
 
-// guard rescues the clients of l whenever it stalls, until the loop ends.
-func (b *balancer) guard(l *Loop) {
-	defer b.srv.running.Done()
-	for l.watch.alarm.wait() {
-		if b.shuffle {
+// openGuards gives each loop a stall alarm, if others can take over its clients or its inputs.
+func (s *Server) openGuards() (err error) {
+	mayReadInputs := socketsMove && s.opts.Brisk && len(s.loops) == 1
+	if s.balancer == nil && !mayReadInputs {
+		return nil
+	}
+	for _, l := range s.loops {
+		if l.watch.alarm, err = fdwait.NewAlarm(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// guard rescues the inputs and the clients of l whenever it stalls, until the loop ends.
+func (s *Server) guard(l *Loop) {
+	defer s.running.Done()
+	b := s.balancer
+	for l.watch.alarm.Wait() {
+		if b != nil && b.shuffle {
 			b.rescue(l)
 		}
 		began := l.watch.began.Load()
-		if _, now := b.srv.opts.Clock(); !l.stalled(now) {
+		if _, now := s.opts.Clock(); !l.stalled(now) {
+			continue
+		}
+		s.inputs.giveBack(l)
+		if b == nil {
 			continue
 		}
 		for cpu, pause := processCPU(), 2*stallCPU; ; pause = time.Duration(stallNs) {

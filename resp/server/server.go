@@ -109,6 +109,8 @@ type Server struct {
 	refusals  atomic.Int64  // clients too many, in their TLS handshake; see secure
 	computing chan struct{} // held by who computes for a TLS handshake
 
+	inputs sharedInputs
+
 	pushPool    pushPool
 	largePooled atomic.Int64 // capacity of every loop's largePool and hugePool
 
@@ -163,13 +165,12 @@ func New(opts Options, h Handler) (*Server, error) {
 		}
 		s.loops = append(s.loops, l)
 	}
-	if s.balancer = newBalancer(s); s.balancer != nil {
-		if err := s.balancer.open(); err != nil {
-			for _, l := range s.loops {
-				l.poll.close()
-			}
-			return nil, fmt.Errorf("event loop: %w", err)
+	s.balancer = newBalancer(s)
+	if err := s.openGuards(); err != nil {
+		for _, l := range s.loops {
+			l.poll.close()
 		}
+		return nil, fmt.Errorf("event loop: %w", err)
 	}
 	return s, nil
 }
@@ -336,9 +337,9 @@ func (s *Server) Start() {
 	for _, l := range s.loops {
 		s.running.Add(1)
 		go l.run()
-		if s.balancer != nil {
+		if l.watch.alarm != nil {
 			s.running.Add(1)
-			go s.balancer.guard(l)
+			go s.guard(l)
 		}
 	}
 }
