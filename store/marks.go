@@ -1,29 +1,19 @@
 package store
 
-import (
-	"maps"
-
-	"github.com/sextantdb/sextant/store/slot"
-)
+import "github.com/sextantdb/sextant/store/slot"
 
 // A mark is the position in the journal just after a change. A reply may be sent once the marks of the data that it reveals are
 // committed. The store keeps the marks by key, including those of deleted keys, so that a read does not wait for writes to other keys.
 
-const (
-	// maxKeyMarks bounds the marks of one stripe. If more than half as many are uncommitted, they apply to the whole stripe.
-	maxKeyMarks = 8192
-	// minMarkSweep is the number of marks from which a stripe removes the committed ones.
-	minMarkSweep = 16
-	// maxTrackedKeys bounds the keys that a transaction tracks as read, and as changed. Beyond it, whole stripes count instead.
-	maxTrackedKeys = 4096
-)
+// maxTrackedKeys bounds the keys that a transaction tracks as read, and as changed. Beyond it, whole stripes count instead.
+const maxTrackedKeys = 4096
 
 // stripeMarks holds the marks of a stripe. Guarded by the stripe's lock.
 type stripeMarks struct {
-	latest  int64            // the highest mark in the stripe
-	floor   int64            // applies to every key. Invariant: floor <= latest.
-	byID    map[uint64]int64 // by markTarget.id; nil until a key has a mark
-	sweepAt int              // the size of byID at which sweep runs
+	latest int64 // the highest mark in the stripe
+	floor  int64 // applies to every key. Invariant: floor <= latest.
+	byID   markTable
+	burst  int // marks set since all were last committed
 }
 
 // markTarget identifies a key of one database, or all keys of a slot. Two targets with the same id share a mark.
@@ -36,31 +26,23 @@ func slotTarget(sl slot.Slot) markTarget { return markTarget{uint64(sl), sl} }
 
 func (p *place) markTarget() markTarget { return markTarget{p.hash + uint64(p.space), p.slot} }
 
+// set applies mark to the whole stripe if too many are uncommitted.
 func (m *stripeMarks) set(id uint64, mark, committed int64) {
-	if len(m.byID) >= m.sweepAt {
-		m.sweep(committed)
+	if m.latest <= committed {
+		if oversized := len(m.byID.buckets) > 16*max(m.burst, minMarkBuckets); oversized {
+			m.byID = markTable{}
+		}
+		m.burst = 0
 	}
-	m.byID[id], m.latest = mark, mark
+	m.burst++
+	m.latest = mark
+	if !m.byID.set(id, mark, committed) {
+		m.setAll(mark)
+	}
 }
 
 func (m *stripeMarks) setAll(mark int64) {
 	*m = stripeMarks{latest: mark, floor: mark}
-}
-
-// sweep removes the committed marks, and leaves room for at least as many new ones as remain.
-func (m *stripeMarks) sweep(committed int64) {
-	if m.latest <= committed {
-		clear(m.byID)
-	} else {
-		maps.DeleteFunc(m.byID, func(_ uint64, mark int64) bool { return mark <= committed })
-	}
-	if len(m.byID) > maxKeyMarks/2 {
-		m.setAll(m.latest)
-	}
-	if m.byID == nil || len(m.byID) == 0 && m.sweepAt > minMarkSweep { // a map does not shrink
-		m.byID = map[uint64]int64{}
-	}
-	m.sweepAt = max(2*len(m.byID), minMarkSweep)
 }
 
 // targetList is a set of keys and slots, with repetitions.
@@ -156,7 +138,7 @@ func (t *Txn) Mark(committed int64) (mark int64, held bool) {
 	t.eachStripe(func(st *stripe) { mark = max(mark, st.marks.floor) })
 	for _, x := range k.read.targets {
 		if m := t.marksOf(x.slot); m.latest > committed {
-			mark = max(mark, m.byID[x.id], m.byID[slotTarget(x.slot).id])
+			mark = max(mark, m.byID.get(x.id), m.byID.get(slotTarget(x.slot).id))
 		}
 	}
 	return mark, t.holdsAny()
@@ -174,8 +156,19 @@ func (t *Txn) spreadMarks() {
 // lockSkipped locks the stripes of the slots from first up to end, which a scan skips as empty. An uncommitted deletion may have
 // emptied them, so Mark must cover them. If a stripe is busy, lockSkipped returns its slot and false. only is as in Scan.
 func (t *Txn) lockSkipped(first, end int, only *slot.Set) (busy int, ok bool) {
-	for sl := first; sl < min(end, int(t.s.slotMask)+1); sl++ {
-		if (only == nil || only.Has(slot.Slot(sl))) && !t.tryExtend(slot.Slot(sl)) {
+	end = min(end, int(t.s.slotMask)+1)
+	for sl := first; sl < end; sl++ {
+		if only != nil {
+			next, found := only.Next(sl)
+			if sl = int(next); !found || sl >= end {
+				break
+			}
+		}
+		if t.HoldsStripe(sl & int(t.s.stripeMask)) {
+			if t.HoldsAll() {
+				break
+			}
+		} else if !t.tryExtend(slot.Slot(sl)) {
 			return sl, false
 		}
 	}

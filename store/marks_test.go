@@ -185,12 +185,13 @@ func TestMarksMatchAModel(t *testing.T) {
 
 func TestMarksOfAStripeAreBounded(t *testing.T) {
 	m := newMarkedStore(t)
+	const keys = 2 * markBucket * maxMarkBuckets
 	marks := &m.stripes[m.Stripe(slot.OfString("s"))].marks
-	for i := range 3 * maxKeyMarks {
+	for i := range keys {
 		m.set("{s}" + strconv.Itoa(i))
-		require.LessOrEqual(t, len(marks.byID), maxKeyMarks)
+		require.LessOrEqual(t, len(marks.byID.buckets), maxMarkBuckets)
 	}
-	for i := range 3 * maxKeyMarks {
+	for i := range keys {
 		require.Greater(t, m.needOf("{s}"+strconv.Itoa(i)), int64(i))
 	}
 }

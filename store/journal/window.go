@@ -4,6 +4,9 @@ import (
 	"runtime"
 	"sync/atomic"
 	"time"
+	"unsafe"
+
+	"github.com/sextantdb/sextant/store/arena"
 )
 
 // window lets writers append to the free space of the last block without the mutex. A writer reserves a range with one
@@ -86,9 +89,19 @@ func (w *window) append(e *Effects) (offset int64, ok bool) {
 		copy(dst[last.End:], execBytes)
 	}
 	copy(dst, e.Buf[:last.End])
+	prefetchAfter(dst, n)
 	offset = w.end.Load() - int64(free)
 	w.leave()
 	return offset, true
+}
+
+// prefetchAfter fetches the memory that the next appends will fill, if they also have n bytes. A block has left the cache since its last
+// use, and the atomic operation that ends an append waits for all of its stores.
+func prefetchAfter(dst []byte, n int) {
+	const line, lead, most = 64, 512, 2048
+	for at := n + lead; at < min(n+lead+min(n, most), len(dst)); at += line {
+		arena.Prefetch(uintptr(unsafe.Pointer(&dst[at]))) //nolint:gosec // the address is only a hint
+	}
 }
 
 // lock takes mu and accounts for everything appended through the window.
