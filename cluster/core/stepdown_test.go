@@ -116,6 +116,12 @@ func TestPrimaryYieldsOnlyAfterItsWritesHaveDrained(t *testing.T) {
 	require.True(t, primary.serves())
 }
 
+// The driver holds the effects that follow a pending save, such as a vote.
+func TestFailedSaveLeavesOnePending(t *testing.T) {
+	n, primary, _ := sixWithData(t)
+	require.NotNil(t, primary.m.Step(n.now, Input{Kind: InSaveFailed, WallMs: primary.wall()}).Save)
+}
+
 func TestWhenAPendingSaveCountsAsHung(t *testing.T) {
 	const timeout = 16 * Second
 	for _, tc := range []struct {

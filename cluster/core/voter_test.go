@@ -447,5 +447,14 @@ func TestLostVoterState(t *testing.T) {
 			f.replica.stat.Flags |= bus.StatForgot
 			return !needless && !rebuilds(false) && rebuilds(true)
 		},
+		"a rebuilt voter keeps the promises that it still has": func(f voterFixture) bool {
+			f.chosen.voterConfig = voterConfig{voters: []bus.NodeID{f.self, f.primary.row.ID, f.replica.row.ID}}
+			f.replica.stat.Flags |= bus.StatForgot
+			agree(f, true)
+			shard := bus.ShardID{1}
+			f.register(shard).Promised = 99
+			f.rebuild()
+			return f.frozen && f.register(shard).Promised == 99
+		},
 	})
 }
