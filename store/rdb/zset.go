@@ -76,6 +76,8 @@ func readZSet(d *Decoder, rdbType byte, v *Value) error {
 	return v.builtZSet(d, &z)
 }
 
+const repeatedZSetMember = "a sorted set with the same member twice"
+
 // readScored reads a sorted set that was written member by member.
 func (d *Decoder) readScored(rdbType byte, v *Value) error {
 	n, err := d.Len()
@@ -101,13 +103,16 @@ func (d *Decoder) readScored(rdbType byte, v *Value) error {
 			return d.Corrupt(from, "Zset with NAN score detected")
 		}
 		if !loader.Load(d.element, score) {
-			return d.Corrupt(from, "a sorted set with the same member twice")
+			return d.Corrupt(from, repeatedZSetMember)
 		}
 		if large := loader.Large(); large != nil {
 			d.grown(large)
 		}
 	}
-	z := loader.Finish()
+	z, distinct := loader.Finish()
+	if !distinct {
+		return d.Corrupt(d.Offset(), repeatedZSetMember)
+	}
 	return v.builtZSet(d, &z)
 }
 

@@ -117,12 +117,13 @@ func TestZSetAppendMatchesPut(t *testing.T) {
 	l := value.UsualLimits()
 	for _, n := range []int{0, 1, 83, 128, 129, 308, 3000, 10_000} {
 		for _, expected := range []int{n, 0} {
-			want, got := value.NewZSet(nil, 0, 0, l), value.NewOrderedZSet(nil, expected, l)
+			want, builder := value.NewZSet(nil, 0, 0, l), value.NewZSetBuilder(nil, expected, l)
 			member := func(i int) []byte { return strconv.AppendInt(nil, int64(100_000+i), 10) }
 			for i := range n {
 				want.Put(member(i), float64(i/3)/7, l)
-				got.Append(member(i), float64(i/3)/7, l)
+				builder.Append(member(i), float64(i/3)/7, l)
 			}
+			got := builder.Finish()
 			require.Equal(t, want.Payload(), got.Payload())
 			for i := range n {
 				rank, score, ok := got.Rank(member(i))

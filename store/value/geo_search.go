@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"slices"
+
+	"github.com/sextantdb/sextant/store/value/internal/sorted"
 )
 
 // Search visits the members of z that lie within the shape until fn returns false. The order is that of Ranges, and of
@@ -15,16 +17,17 @@ func (s *GeoShape) Search(z *SortedSet, fn func(member []byte, score, metres flo
 		s.searchPack(z, ranges, box, fn)
 		return
 	}
+	var it sorted.Iter
 	for _, r := range ranges {
-		from := z.large.s.CountBefore(r.Min, nil)
+		from := z.large.s.CountBelow(r.Min)
 		if from == z.Len() {
 			continue
 		}
-		it := z.large.s.From(from)
+		it.Seek(z.large.s, from)
 		for more := true; more && it.Score() < r.Max; more = it.Step(false) {
 			if p := GeoPointOf(it.Score()); box.contains(p) {
 				if metres, within := s.Distance(p); within {
-					if member, score := it.Here(); !fn(member, score, metres) {
+					if !fn(it.Member(), it.Score(), metres) {
 						return
 					}
 				}

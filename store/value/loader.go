@@ -63,12 +63,11 @@ func NewZSetLoader(dst []byte, n int, l *Limits) ZSetLoader {
 	if n <= l.ZSetEntries {
 		return ZSetLoader{set: NewZSet(dst, n, 0, l), limits: l}
 	}
-	n = min(n, reservedMax)
-	large := sorted.NewSized(n)
-	return ZSetLoader{set: SortedSet{large: &LargeZSet{large}}, bulk: sorted.NewLoader(large, n)}
+	large := NewLargeZSet()
+	return ZSetLoader{set: SortedSet{large: large}, bulk: sorted.NewLoader(large.s)}
 }
 
-// Load adds a member, and reports false for a duplicate. REQUIRES: score is not NaN.
+// Load adds a member. It reports false for a duplicate, or leaves it for a later call or Finish to find. REQUIRES: score is not NaN.
 func (z *ZSetLoader) Load(member []byte, score float64) bool {
 	if z.bulk == nil {
 		return !z.set.Put(member, score, z.limits)
@@ -79,10 +78,7 @@ func (z *ZSetLoader) Load(member []byte, score float64) bool {
 // Large is the Object, or nil for a payload. Only its memory may be used before Finish.
 func (z *ZSetLoader) Large() *LargeZSet { return z.set.large }
 
-// Finish returns the set.
-func (z *ZSetLoader) Finish() SortedSet {
-	if z.bulk != nil {
-		z.bulk.Flush()
-	}
-	return z.set
+// Finish returns the set, and reports whether all members differed. The set must not be used otherwise.
+func (z *ZSetLoader) Finish() (set SortedSet, distinct bool) {
+	return z.set, z.bulk == nil || z.bulk.Finish()
 }

@@ -56,9 +56,6 @@ func TestZSetLoaderAgreesWithPut(t *testing.T) {
 	r, limits := rand.New(rand.NewPCG(1, 2)), DefaultLimits()
 	for round := range 60 {
 		n := 1 + r.IntN(2<<r.IntN(11))
-		if round == 0 {
-			n = 70_000 // more than one batch
-		}
 		members := loaderMembers(r, n)
 		want, got := NewZSet(nil, n, 0, &limits), NewZSetLoader(nil, n, &limits)
 		for i, m := range members {
@@ -66,7 +63,8 @@ func TestZSetLoaderAgreesWithPut(t *testing.T) {
 			want.Put(m, score, &limits)
 			require.True(t, got.Load(m, score))
 		}
-		z := got.Finish()
+		z, distinct := got.Finish()
+		require.True(t, distinct)
 		require.Equal(t, want.Payload(), z.Payload())
 		require.Equal(t, n, z.Len())
 		a, b := want.From(0, false), z.From(0, false)

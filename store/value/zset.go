@@ -61,24 +61,6 @@ func NewZSet(dst []byte, n, memberLen int, l *Limits) SortedSet {
 	return SortedSet{pack: listpack.New(dst)}
 }
 
-// NewOrderedZSet is an empty sorted set to which the caller will Append n members. dst is memory for a payload.
-func NewOrderedZSet(dst []byte, n int, l *Limits) SortedSet {
-	if n > l.ZSetEntries {
-		return SortedSet{large: &LargeZSet{sorted.NewSized(n)}}
-	}
-	return SortedSet{pack: listpack.New(dst)}
-}
-
-// Append is a faster Put. REQUIRES: member is not in the set, and sorts after all that are.
-func (z *SortedSet) Append(member []byte, score float64, l *Limits) {
-	if z.large == nil && z.fitsPack(member, l) {
-		z.appendPair(member, score)
-		return
-	}
-	z.Grow()
-	z.large.s.Append(member, score)
-}
-
 // fitsPack reports whether the listpack may take another member.
 func (z *SortedSet) fitsPack(member []byte, l *Limits) bool {
 	return z.Len() < l.ZSetEntries && len(member) <= l.ZSetValue && len(z.pack)+len(member) < packMax
@@ -135,8 +117,8 @@ func (z *SortedSet) Score(member []byte) (float64, bool) {
 // Has reports whether member is in the set.
 func (z *SortedSet) Has(member []byte) bool {
 	if z.large != nil {
-		_, ok := z.large.s.Score(member)
-		return ok
+		p, _ := z.large.s.Find(member)
+		return p.Found
 	}
 	return z.pack.Find(z.pack.First(), member, 1) >= 0
 }
@@ -164,16 +146,18 @@ type ZSetPlace struct {
 	Score  float64
 	Found  bool
 	cursor packCursor
+	large  sorted.Place
 }
 
-// Lookup finds a member for a following PutAt or RemoveAt, which need not search a listpack again.
+// Lookup finds a member for a following PutAt or RemoveAt, which need not search again.
 func (z *SortedSet) Lookup(member []byte) (p ZSetPlace) {
 	if z.large != nil {
-		p.Score, p.Found = z.large.s.Score(member)
+		p.large, p.Score = z.large.s.Find(member)
+		p.Found = p.large.Found
 		return p
 	}
 	if at, rank := z.pack.Search(z.pack.First(), member, 1); at >= 0 {
-		p = ZSetPlace{z.scoreAt(z.pack.Next(at)), true, packCursor{rank, at}}
+		p = ZSetPlace{Score: z.scoreAt(z.pack.Next(at)), Found: true, cursor: packCursor{rank, at}}
 	}
 	return p
 }
@@ -191,10 +175,12 @@ func (z *SortedSet) Put(member []byte, score float64, l *Limits) (existed bool) 
 
 // PutAt is Put for the result of Lookup(member).
 func (z *SortedSet) PutAt(p ZSetPlace, member []byte, score float64, l *Limits) {
-	if z.large == nil && !p.Found && !z.fitsPack(member, l) {
-		z.Grow()
-	}
 	if z.large != nil {
+		z.large.s.PutAt(p.large, member, score)
+		return
+	}
+	if !p.Found && !z.fitsPack(member, l) {
+		z.Grow()
 		z.large.s.Put(member, score)
 		return
 	}
@@ -260,15 +246,11 @@ func (z *SortedSet) Fits(n int, l *Limits) bool { return z.large != nil || z.Len
 
 // Grow makes a listpack a LargeZSet.
 func (z *SortedSet) Grow() {
-	if z.large != nil {
-		return
+	if z.large == nil {
+		b := ZSetBuilder{small: *z}
+		b.Grow()
+		*z = b.Finish()
 	}
-	large := &LargeZSet{sorted.NewSized(z.Len())}
-	it := z.From(0, false)
-	for it.Next() {
-		large.s.Append(it.Member(), it.Score())
-	}
-	*z = SortedSet{large: large}
 }
 
 // appendPair is insert for a member that comes last.
@@ -284,21 +266,17 @@ func (z *SortedSet) appendPair(member []byte, score float64) {
 
 // Remove takes member out and reports whether it was there. A payload must be a copy.
 func (z *SortedSet) Remove(member []byte) bool {
-	if z.large != nil {
-		_, ok := z.large.s.Remove(member)
-		return ok
-	}
 	p := z.Lookup(member)
 	if p.Found {
-		z.RemoveAt(p, member)
+		z.RemoveAt(p)
 	}
 	return p.Found
 }
 
 // RemoveAt is Remove for the result of Lookup(member). REQUIRES: p.Found.
-func (z *SortedSet) RemoveAt(p ZSetPlace, member []byte) {
+func (z *SortedSet) RemoveAt(p ZSetPlace) {
 	if z.large != nil {
-		z.large.s.Remove(member)
+		z.large.s.RemoveAt(p.large)
 		return
 	}
 	z.pack = z.pack.Delete(p.cursor.at, 2)
@@ -316,10 +294,10 @@ func (z *SortedSet) RemoveRange(from, to int) {
 
 // Rank is the number of members before member, and its score.
 func (z *SortedSet) Rank(member []byte) (int, float64, bool) {
-	if z.large != nil {
-		return z.large.s.Rank(member)
-	}
 	p := z.Lookup(member)
+	if p.large.Found {
+		return z.large.s.Rank(p.large), p.Score, true
+	}
 	return p.cursor.rank, p.Score, p.Found
 }
 
@@ -352,7 +330,7 @@ func (z *SortedSet) countScores(from packCursor, bound float64, upTo bool) packC
 	if z.large == nil {
 		return z.searchPack(from, bound, nil)
 	}
-	return packCursor{rank: z.large.s.CountBefore(bound, nil)}
+	return packCursor{rank: z.large.s.CountBelow(bound)}
 }
 
 // LexBound is one end of a range of members of equal score. Least and Most are before and
@@ -393,7 +371,7 @@ func (z *SortedSet) countLex(b *LexBound, upTo bool) int {
 	case b.Most:
 		return z.Len()
 	case z.large != nil:
-		return z.large.s.Search(func(_ float64, m []byte) bool { return lexBefore(m, b.Member, upTo) })
+		return z.large.s.CountBefore(b.Member, upTo)
 	}
 	n := 0
 	it := z.From(0, false)
@@ -430,7 +408,7 @@ func (z *SortedSet) From(rank int, back bool) (it ZSetIter) {
 	}
 	if z.large != nil {
 		it.isBig, it.at = true, 0
-		it.large = z.large.s.From(rank)
+		it.large.Seek(z.large.s, rank)
 		return it
 	}
 	it.pack, it.at = z.pack, z.pack.Seek(2*rank)
@@ -464,8 +442,7 @@ func (it *ZSetIter) Next() bool {
 // Member is the member the walk is at, valid until Next.
 func (it *ZSetIter) Member() []byte {
 	if it.isBig {
-		m, _ := it.large.Here()
-		return m
+		return it.large.Member()
 	}
 	return it.pack.Get(it.at).Bytes(it.tmp[:])
 }

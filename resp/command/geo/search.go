@@ -330,17 +330,18 @@ func (f family) store(c *command.Ctx, s *search, r *results) {
 		r.byScore.Add(keysort.FloatKey(e.score), it.Index)
 	}
 	l := f.Limits()
-	z := value.NewOrderedZSet(c.Scratch, len(selected), l)
+	b := value.NewZSetBuilder(c.Scratch, len(selected), l)
 	var last []byte
 	for i, it := range r.byScore.First(len(selected), func(a, b int) int {
 		return cmp.Or(bytes.Compare(r.member(a), r.member(b)), a-b)
 	}) {
 		// A search of most of the world can visit a cell twice.
 		if member := r.member(it.Index); i == 0 || !bytes.Equal(member, last) {
-			z.Append(member, r.all[it.Index].score, l)
+			b.Append(member, r.all[it.Index].score, l)
 			last = member
 		}
 	}
+	z := b.Finish()
 	if s.polygon {
 		c.PropagateZSet(s.to, &z)
 	}

@@ -153,7 +153,7 @@ func (f family) zrem(c *command.Ctx) {
 		for _, member := range c.Argv[2:] {
 			if place := ed.z.Lookup(member); place.Found {
 				ed.begin()
-				ed.z.RemoveAt(place, member)
+				ed.z.RemoveAt(place)
 				n++
 			}
 			if ed.z.Len() == 0 {

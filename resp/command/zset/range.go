@@ -274,10 +274,7 @@ func (f family) zrangestore(c *command.Ctx) {
 
 // copyRange returns a new set of n members of src from rank start on. room is memory for a payload.
 func copyRange(room []byte, src *value.SortedSet, start, n int, reverse bool, l *value.Limits) value.SortedSet {
-	dst := value.NewOrderedZSet(room, n, l)
-	if n == 0 {
-		return dst
-	}
+	dst := value.NewZSetBuilder(room, n, l)
 	first := start
 	if reverse {
 		first -= n - 1
@@ -290,7 +287,7 @@ func copyRange(room []byte, src *value.SortedSet, start, n int, reverse bool, l 
 		}
 		dst.Append(it.Member(), score, l)
 	}
-	return dst
+	return dst.Finish()
 }
 
 // copyDescending is copyRange in the order in which Redis inserts a reversed range. The order matters for a score of -0, which

@@ -142,12 +142,12 @@ func (r *result) reply(c *command.Ctx, withScores bool) {
 
 // build returns the result as a sorted set. dst is memory for a payload.
 func (r *result) build(dst []byte, l *value.Limits) value.SortedSet {
-	z := value.NewOrderedZSet(dst, r.len(), l)
+	z := value.NewZSetBuilder(dst, r.len(), l)
 	if slices.ContainsFunc(r.entries, func(e resultEntry) bool { return !e.removed && e.to-e.from > l.ZSetValue }) {
 		z.Grow() // before any score is added, because a listpack does not keep the sign of zero
 	}
 	for _, it := range r.sorted() {
 		z.Append(r.member(it.Index), r.entries[it.Index].score, l)
 	}
-	return z
+	return z.Finish()
 }

@@ -1,92 +1,192 @@
 package sorted
 
-import "slices"
+import (
+	"bytes"
+	"math/bits"
+	"slices"
+	"sync"
+)
 
-// NewSized makes an empty set whose table takes n members without growing.
-func NewSized(n int) *Set {
-	s := &Set{gen: 1, bytes: setBytes, chunks: make([]chunk, 1, 2)}
-	for n>>s.depth > segMax*3/5 && s.depth < maxDepth {
-		s.depth++
+// pooledEntries bounds the builders that are kept for reuse.
+const pooledEntries = 8 << 10
+
+// addLeaf makes the rows of d the first or the last leaf, and empties d. It returns the leaf's ID.
+func (s *Set) addLeaf(d *draft, last bool) (id uint32) {
+	l := s.encodeLeaf(d, d.rows, exactly)
+	if s.n == 0 {
+		id = s.root
+		s.replace(id, &l.block)
+	} else {
+		id = s.nodes.add(&l.block)
+		edge := s.edgeLeaf(s.root, s.height, last)
+		s.addCount(edge, len(d.rows))
+		s.link(id, edge, last, 0)
+		s.setFirstScore(id, l.score(0))
 	}
-	s.dir = make([]*segment, 1<<s.depth)
+	s.n += len(d.rows)
+	d.reset()
+	return id
+}
+
+// Builder makes a Set of distinct members that arrive in ascending order. It encodes each leaf and each segment once.
+type Builder struct {
+	set     *Set
+	draft   draft
+	entries []entry // the last len(draft.rows) of them have no leaf yet
+
+	// Scratch space of sortEntries.
+	sorted []entry
+	starts []uint32
+}
+
+var builders = sync.Pool{New: func() any { return new(Builder) }}
+
+// NewBuilder returns a Builder for about n members.
+func NewBuilder(n int) *Builder {
+	b := builders.Get().(*Builder)
+	b.set, b.entries = New(), slices.Grow(b.entries[:0], n)
+	return b
+}
+
+// Append adds a member. REQUIRES: it is new and sorts after all others, and score is not NaN.
+func (b *Builder) Append(member []byte, score float64) {
+	it := item{member: member, score: score, hash: hash(member)}
+	b.set.storeLong(&it)
+	b.draft.add(&it)
+	b.entries = append(b.entries, newEntry(it.hash, 0))
+	if b.draft.full() {
+		b.flush()
+	}
+}
+
+func (b *Builder) flush() {
+	pending := b.entries[b.set.n:]
+	if len(pending) == 0 {
+		return
+	}
+	id := b.set.addLeaf(&b.draft, true)
+	for i, e := range pending {
+		pending[i] = newEntry(e.hash(), id)
+	}
+}
+
+// Finish returns the set. The Builder must not be used again.
+func (b *Builder) Finish() *Set {
+	b.flush()
+	s, entries := b.set, b.sortEntries()
+	s.owner.Free(&s.dir[0].block)
+	s.resizeDirectory(uint8(min(bits.Len(uint(s.n/(segmentMax*3/4))), maxDepth)))
 	for i := range s.dir {
-		// Segments end up about 70 % full, the average of those that grow one member at a time.
-		s.dir[i] = s.newSegment(s.depth, n>>s.depth*7/8)
+		first, end := uint32(uint64(i)<<32>>s.depth), uint64(i+1)<<32>>s.depth
+		n := 0
+		for n < len(entries) && uint64(entries[n].hash()) < end {
+			n++
+		}
+		s.dir[i], entries = s.newSegment(first, s.depth, entries[:n]), entries[n:]
+	}
+	if cap(b.entries) <= pooledEntries {
+		b.set = nil
+		builders.Put(b)
 	}
 	return s
 }
 
-// Append is a faster Put. REQUIRES: member is not in the set, and sorts after all that are.
-func (s *Set) Append(member []byte, score float64) {
-	ref := s.append(member)
-	s.insertSlot(hash(member), ref, score)
-	if !s.appendToLeaf(&s.root, score, ref) {
-		s.treeInsert(score, ref, member)
+// sortEntries distributes the entries to about as many buckets, by the high bits of their hashes. That leaves little to do for
+// an insertion sort.
+func (b *Builder) sortEntries() []entry {
+	n := len(b.entries)
+	bucketBits := bits.Len(uint(n))
+	b.sorted, b.starts = slices.Grow(b.sorted[:0], n), slices.Grow(b.starts[:0], 1<<bucketBits)
+	sorted, starts, shift := b.sorted[:n], b.starts[:1<<bucketBits], (64-bucketBits)&63
+	clear(starts)
+	for _, e := range b.entries {
+		starts[e>>shift]++
 	}
-	s.n++
-}
-
-// appendToLeaf adds a member to the last leaf under k. It reports false if there is no leaf with room.
-func (s *Set) appendToLeaf(k *kid, score float64, ref uint32) bool {
-	s.own(k)
-	switch in, l := k.inner, k.leaf; {
-	case in != nil:
-		if !s.appendToLeaf(&in.kids[in.n-1], score, ref) {
-			return false
+	sum := uint32(0)
+	for i, count := range starts {
+		starts[i], sum = sum, sum+count
+	}
+	for _, e := range b.entries {
+		sorted[starts[e>>shift]] = e
+		starts[e>>shift]++
+	}
+	for i, e := range sorted {
+		for ; i > 0 && sorted[i-1] > e; i-- {
+			sorted[i] = sorted[i-1]
 		}
-	case l == nil || l.n == l.room:
-		return false
-	default:
-		l.scores()[l.n], l.refs()[l.n] = score, ref
-		l.n++
+		sorted[i] = e
 	}
-	k.n++
-	return true
+	return sorted
 }
 
-// loadBatch bounds the members that a Loader keeps out of the tree.
-const loadBatch = 1 << 16
-
-// Loader fills a Set. It enters the members into the tree in reverse batches, so that members in descending order are
-// appended to full leaves without a search.
+// Loader fills a Set with members in any order, and finds duplicates. While they arrive in descending order, as they do in an
+// RDB file, it encodes each leaf once. It needs no memory for each member, unlike a Builder.
 type Loader struct {
-	set     *Set
-	pending []entry // in the table and the log, but not in the tree
-	last    entry   // the greatest member of the tree; its ref is 0 while the tree is empty
+	set       *Set
+	draft     *draft   // in descending order; nil after a member was out of order
+	hashes    []uint32 // of the draft's rows
+	last      []byte   // the previous member
+	lastScore float64
+	duplicate bool
 }
 
-// NewLoader returns a Loader of about n members into an empty set. Until Flush, only Walk and Owner of the set may be used.
-func NewLoader(s *Set, n int) *Loader {
-	return &Loader{set: s, pending: make([]entry, 0, min(n, loadBatch))}
+// NewLoader returns a Loader for an empty set. Until Finish, only Walk, Owner and Bytes of the set may be used.
+func NewLoader(s *Set) *Loader {
+	return &Loader{set: s, draft: newDraft(), hashes: make([]uint32, 0, leafMax)}
 }
 
-// Add adds a member, or reports false if the set has it. REQUIRES: score is not NaN.
+// Add adds a member. It reports false if this member or an earlier one was a duplicate. REQUIRES: score is not NaN.
 func (l *Loader) Add(member []byte, score float64) bool {
-	s, tag := l.set, hash(member)
-	if s.find(s.segmentOf(tag), tag, member) >= 0 {
-		return false
+	isFirst := l.set.n == 0 && len(l.hashes) == 0
+	descends := isFirst || score < l.lastScore || score == l.lastScore && bytes.Compare(member, l.last) < 0
+	if l.draft == nil || !descends {
+		l.duplicate = !l.Finish() || l.set.Put(member, score)
+		return !l.duplicate
 	}
-	ref := s.append(member)
-	s.insertSlot(tag, ref, score)
-	l.pending = append(l.pending, entry{tag, ref, score})
-	if len(l.pending) == loadBatch {
-		l.Flush()
+	it := item{member: member, score: score, hash: hash(member)}
+	l.set.storeLong(&it)
+	l.draft.add(&it)
+	l.hashes, l.last, l.lastScore = append(l.hashes, it.hash), append(l.last[:0], member...), score
+	if l.draft.full() {
+		l.flush()
 	}
-	return true
+	return !l.duplicate
 }
 
-// Flush completes the set.
-func (l *Loader) Flush() {
-	s := l.set
-	for _, e := range slices.Backward(l.pending) {
-		greatest := l.last.ref == 0 || e.score > l.last.score || e.score == l.last.score && s.behind(e.score, e.ref, e.score, s.member(l.last.ref))
-		if greatest {
-			l.last = e
-		}
-		if !greatest || !s.appendToLeaf(&s.root, e.score, e.ref) {
-			s.treeInsert(e.score, e.ref, s.member(e.ref))
-		}
-		s.n++
+func (l *Loader) flush() {
+	if len(l.hashes) == 0 {
+		return
 	}
-	l.pending = l.pending[:0]
+	s := l.set
+	s.prefetchEntries(l.hashes)
+	slices.Reverse(l.draft.rows)
+	id := s.addLeaf(l.draft, false)
+	for _, h := range l.hashes {
+		g := s.segmentOf(h)
+		at := g.search(h)
+		collides := at < int(g.n) && g.entry(at).hash() == h
+		s.addEntry(at, newEntry(h, id))
+		l.duplicate = l.duplicate || collides && s.hasDuplicate(h)
+	}
+	l.hashes = l.hashes[:0]
+}
+
+// hasDuplicate reports whether two members with hash h are equal.
+func (s *Set) hasDuplicate(h uint32) (found bool) {
+	seen := map[string]bool{}
+	s.Scan(uint64(h), 0, func(member []byte, _ float64) {
+		found = found || seen[string(member)]
+		seen[string(member)] = true
+	})
+	return found
+}
+
+// Finish completes the set. It reports false if a member was a duplicate; the set may then only be freed.
+func (l *Loader) Finish() bool {
+	if l.draft != nil {
+		l.flush()
+		l.draft.release()
+		l.draft = nil
+	}
+	return !l.duplicate
 }

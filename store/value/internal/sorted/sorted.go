@@ -1,193 +1,189 @@
-// Package sorted owns the large form of sorted sets: members in the order of score and
-// member, found by member, by rank and by any bound in O(log n). Package value puts its
-// Object around it; nobody else uses it. It knows no key, command or encoding.
+// Package sorted owns the large form of sorted sets: members in the order of score and member. It finds a member by name in
+// constant time, and by rank or bound in O(log n). Only package value uses it. It knows no key, command or encoding.
 //
 // # Parts
 //
-// Three structures refer to each other (one file each):
-//
-//   - the log (log.go) keeps each member's bytes once, in chunks that are only appended to; a
-//     member is known by its ref, 32 bits;
-//   - the table (table.go) leads from a member to its ref and score: extendible hashing, so
-//     that growing never moves more than one segment at a time;
-//   - the tree (tree.go) holds scores and refs in order, with counts, so that rank and bound
-//     are one descent.
-//
-// A member of 10 bytes takes some 50 bytes all in all, where a skip list and a hash table of
-// pointers take 100. None of it is a pointer that Go's collector must follow one by one.
+//   - The leaves (leaf.go) of a B+ tree (tree.go) hold the members and scores. A leaf stores the common prefix of its members
+//     once, and only those bytes of each score that differ. Its block grows and shrinks with its content.
+//   - The index (index.go) maps the hash of a member to its leaf, in about five bytes. It uses extendible hashing, so it grows
+//     by one segment at a time.
+//   - The node table (nodes.go) maps an ID to a block and its parent. Blocks refer to each other only by ID, so replacing a
+//     block changes one entry.
 //
 // # Clones
 //
-// Clone shares everything and costs three short slices. Tree nodes and segments carry the
-// generation they were made in; a Set changes in place only what is of its own generation
-// and copies the rest first. Chunks of the log need no copy: what is written stays.
+// A clone copies only the index's directory and the node table's list of pages. Both sets copy a shared block or page
+// before they change it.
 package sorted
 
 import (
 	"slices"
+	"unsafe"
 
+	"github.com/sextantdb/sextant/store/arena"
 	"github.com/sextantdb/sextant/store/internal/pool"
 )
 
-// Set is a sorted set. The zero value is not usable; see New. One goroutine at a time may
-// use it, except that a Clone may be used beside its origin.
+// Set is a sorted set. The zero value is not usable; see New. One goroutine at a time may use it, and others may use its clones.
+// A member that is passed to a method must not alias the set's memory.
 type Set struct {
-	// gen is above the gen of every inner node that is shared with a clone.
-	gen   uint64
-	n     int
-	bytes int64      // of the Set and its inner nodes
-	owner pool.Owner // of leaves, segments and chunks
+	owner pool.Owner // of all blocks
+	nodes nodeTable
+	dir   []*segment // of the index; len is 1<<depth
 
-	root   kid // of the tree; empty when n is 0
-	height int // 0: root is a leaf
-
-	dir   []*segment // len is 1<<depth; indexed by the top bits of a tag
-	depth uint8
-
-	chunks []chunk  // chunks[0] is never used: ref 0 is no ref
-	free   []uint32 // numbers of chunks that have been given up
-	cur    uint32   // the chunk that is appended to; 0 is none
-	used   int64    // bytes in all chunks; used >= live
-	live   int64    // of these, bytes of members that are in the set
-	victim uint32   // the chunk being emptied; 0 is none
-	walked int      // of its bytes, those already looked at
+	n      int
+	root   uint32 // an inner node with at least two children, or a leaf; no other leaf is ever empty
+	height uint8  // 0 if the root is a leaf
+	depth  uint8
 }
 
-// setBytes is the size of a Set itself.
-const setBytes = 256
-
 // New makes an empty set.
-func New() *Set { return NewSized(0) }
+func New() *Set {
+	s := new(Set)
+	s.root = s.nodes.add(&s.newLeaf(leafHeaderBytes + wordPadding).block)
+	s.dir = []*segment{s.newSegment(0, 0, nil)}
+	return s
+}
 
 // Len is the number of members.
 func (s *Set) Len() int { return s.n }
 
 // Bytes is the memory held, as if nothing were shared.
 func (s *Set) Bytes() int64 {
-	return s.bytes + s.owner.Bytes() + int64(cap(s.chunks))*chunkEntryBytes + int64(cap(s.dir))*8 + int64(cap(s.free))*4
+	return int64(unsafe.Sizeof(*s)) + s.owner.Bytes() + s.nodes.bytes() + int64(len(s.dir))*8
 }
 
 // Clone returns an independent copy that shares what neither changes.
 func (s *Set) Clone() *Set {
-	s.gen++
 	c := *s
-	c.owner = s.owner.Clone()
-	c.dir, c.chunks, c.free = slices.Clone(s.dir), slices.Clone(s.chunks), slices.Clone(s.free)
-	c.victim = 0
-	c.seal()
+	c.owner, c.nodes, c.dir = s.owner.Clone(), s.nodes.clone(), slices.Clone(s.dir)
 	return &c
 }
 
-// Score finds a member.
-func (s *Set) Score(member []byte) (float64, bool) {
-	tag := hash(member)
-	g := s.segmentOf(tag)
-	if i := s.find(g, tag, member); i >= 0 {
-		return g.slots()[i].score, true
-	}
-	return 0, false
+// Place is the result of Find. It is valid until a member is added, changed or removed.
+type Place struct {
+	hash  uint32
+	leaf  uint32
+	entry uint16 // the first entry of the hash in its segment, or where it belongs
+	row   uint8  // in the leaf
+	Found bool
 }
 
-// Rank is the number of members before member.
-func (s *Set) Rank(member []byte) (int, float64, bool) {
-	score, ok := s.Score(member)
-	if !ok {
-		return 0, 0, false
+// Find looks a member up, and returns its score if the set has it.
+func (s *Set) Find(member []byte) (p Place, score float64) {
+	p.hash = hash(member)
+	g := s.segmentOf(p.hash)
+	first := g.search(p.hash)
+	p.entry = uint16(first)
+	for i := first; i < int(g.n); i++ {
+		e := g.entry(i)
+		if e.hash() != p.hash {
+			break
+		}
+		l := s.leaf(e.leaf())
+		if row := s.findRow(l, p.hash, member); row >= 0 {
+			p.leaf, p.row, p.Found = e.leaf(), uint8(row), true
+			return p, l.score(row)
+		}
 	}
-	return s.CountBefore(score, member), score, true
+	return p, 0
 }
 
-// Put gives member a score, adding it if it is not there. It reports whether it was.
-// REQUIRES: score is not NaN.
+// Rank is the number of members before a member. REQUIRES: p.Found.
+func (s *Set) Rank(p Place) int { return s.rankOf(p.leaf) + int(p.row) }
+
+// Put gives member a score, and reports whether the set had the member. REQUIRES: score is not NaN.
 func (s *Set) Put(member []byte, score float64) (existed bool) {
-	tag := hash(member)
-	g := s.segmentOf(tag)
-	if i := s.find(g, tag, member); i >= 0 {
-		old, ref := g.slots()[i].score, g.slots()[i].ref
-		if old == score {
-			return true
-		}
-		g = s.ownSegment(tag)
-		g.slots()[i].score = score
-		if !s.rescore(&s.root, s.height, old, score, member) {
-			s.treeDelete(old, member)
-			s.treeInsert(score, ref, member)
-		}
-		return true
-	}
-	ref := s.append(member)
-	s.insertSlot(tag, ref, score)
-	s.treeInsert(score, ref, member)
-	s.n++
-	s.tidy()
-	return false
+	p, _ := s.Find(member)
+	s.PutAt(p, member, score)
+	return p.Found
 }
 
-// Remove takes member out.
-func (s *Set) Remove(member []byte) (float64, bool) {
-	tag := hash(member)
-	g := s.segmentOf(tag)
-	i := s.find(g, tag, member)
-	if i < 0 {
-		return 0, false
-	}
-	score, ref := g.slots()[i].score, g.slots()[i].ref
-	s.treeDelete(score, member)
-	s.removeSlot(tag, i)
-	s.release(ref)
-	s.n--
-	s.tidy()
-	return score, true
-}
-
-// RemoveRange takes out the members of ranks from to to-1. each, if not nil, sees them
-// before. REQUIRES: 0 <= from <= to <= Len.
-func (s *Set) RemoveRange(from, to int) {
-	if from >= to {
+// PutAt is Put for the result of Find(member).
+func (s *Set) PutAt(p Place, member []byte, score float64) {
+	it := item{member: member, score: score, hash: p.hash}
+	if p.Found {
+		s.rescore(p, &it)
 		return
 	}
-	s.cut(&s.root, s.height, from, to)
-	s.n -= to - from
-	s.trimRoot()
-	s.tidy()
+	s.storeLong(&it)
+	s.addEntry(int(p.entry), newEntry(p.hash, s.insert(&it)))
+	s.n++
 }
 
-// forget takes a member that has left the tree out of the table and the log.
-func (s *Set) forget(ref uint32) {
-	member := s.member(ref)
-	tag := hash(member)
-	s.removeSlot(tag, s.findRef(s.segmentOf(tag), tag, ref))
-	s.release(ref)
-}
-
-// tidy moves a few members out of a sparse chunk when too much of the log is dead, so that no
-// single call pays for it all.
-func (s *Set) tidy() {
-	const perCall = 4
-	if s.victim == 0 {
-		if s.used < chunkMax || s.used-s.live < s.used*2/5 {
-			return
+// rescore moves an existing member to the position of its new score.
+func (s *Set) rescore(p Place, it *item) {
+	l, row := s.leaf(p.leaf), int(p.row)
+	if l.score(row) == it.score {
+		return
+	}
+	if it.isLong() {
+		it.long = longID(l.record(row))
+	}
+	staysInLeaf := l.score(0) < it.score && it.score < l.score(int(l.n)-1) && l.canEncode(it.score)
+	if staysInLeaf {
+		to := s.position(l, it.score, it.member)
+		if to > row {
+			to--
 		}
-		if s.victim, s.walked = s.sparsest(), 0; s.victim == 0 {
-			return
+		l = s.ownLeaf(p.leaf)
+		l.move(row, to, it)
+		if row == 0 {
+			s.setFirstScore(p.leaf, l.score(0))
+		}
+		return
+	}
+	s.removeRows(p.leaf, row, row+1)
+	s.redirectEntry(int(p.entry), newEntry(p.hash, p.leaf), s.insert(it))
+}
+
+// RemoveAt removes a member. REQUIRES: p.Found.
+func (s *Set) RemoveAt(p Place) {
+	row := int(p.row)
+	s.removeEntry(int(p.entry), newEntry(p.hash, p.leaf))
+	s.freeLong(s.leaf(p.leaf), row, row+1)
+	s.removeRows(p.leaf, row, row+1)
+	s.n--
+}
+
+// RemoveRange removes the members of ranks from to to-1. REQUIRES: 0 <= from <= to <= Len.
+func (s *Set) RemoveRange(from, to int) {
+	for from < to {
+		id, row := s.leafAt(from)
+		l := s.leaf(id)
+		n := min(to-from, int(l.n)-row)
+		var room [leafMax]uint32
+		for _, h := range s.hashRows(room[:0], l, row, row+n) {
+			s.removeEntry(s.segmentOf(h).search(h), newEntry(h, id))
+		}
+		s.freeLong(l, row, row+n)
+		s.removeRows(id, row, row+n)
+		s.n -= n
+		to -= n
+	}
+}
+
+// Warm prefetches the memory that finding some members, at most 64, will need; see value.Warmer.
+func (s *Set) Warm(members [][]byte) {
+	var room [64]uint32
+	hashes := room[:len(members)]
+	for i, m := range members {
+		hashes[i] = hash(m)
+	}
+	s.prefetchEntries(hashes)
+	leaves := room[:0]
+	for _, h := range hashes {
+		g := s.segmentOf(h)
+		if i := g.search(h); i < int(g.n) && g.entry(i).hash() == h {
+			id := g.entry(i).leaf()
+			leaves = append(leaves, id)
+			arena.Prefetch(uintptr(unsafe.Pointer(s.nodes.get(id))))
 		}
 	}
-	for range perCall {
-		if s.victim == 0 {
-			return
-		}
-		ref, member, size := s.recordAt(s.victim, s.walked)
-		s.walked += size
-		tag := hash(member)
-		if i := s.findRef(s.segmentOf(tag), tag, ref); i >= 0 {
-			score := s.segmentOf(tag).slots()[i].score
-			to := s.append(member)
-			s.ownSegment(tag).slots()[i].ref = to
-			s.relocate(&s.root, s.height, score, member, to)
-			s.release(ref) // may give the victim up
-		}
-		if s.victim != 0 && s.walked >= len(s.chunks[s.victim].data) {
-			panic("sorted: a chunk that was emptied has members")
+	for _, id := range leaves {
+		at := uintptr(unsafe.Pointer(s.leaf(id)))
+		for line := range uintptr(4) { // the header, the tags and the lengths
+			arena.Prefetch(at + line*cacheLine)
 		}
 	}
 }

@@ -1,364 +1,350 @@
 package sorted
 
 import (
-	"bytes"
 	"fmt"
+	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
+	"strconv"
+	"strings"
+	"sync"
 	"testing"
 
+	"github.com/sextantdb/sextant/store/arena"
 	"github.com/sextantdb/sextant/store/internal/pool"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
-// model is the specification: a map and a sort.
-type model map[string]float64
+// twins returns members of which each has the same hash as its neighbor.
+var twins = sync.OnceValue(func() (members []string) {
+	seen := map[uint32]int{}
+	for i := 0; len(members) < 12; i++ {
+		h := hash(strconv.AppendInt(nil, int64(i), 36))
+		if other, ok := seen[h]; ok {
+			members = append(members, strconv.FormatInt(int64(other), 36), strconv.FormatInt(int64(i), 36))
+		}
+		seen[h] = i
+	}
+	return members
+})
 
-type pair struct {
-	member string
-	score  float64
+var memberKinds = []func(i int) string{
+	func(i int) string { return "player:" + strconv.Itoa(i) },
+	func(i int) string { return strconv.FormatUint(uint64(i)*0x9e3779b97f4a7c15, 16) },
+	func(i int) string { return strings.Repeat("p", i%7*40) + strconv.Itoa(i) },
+	func(i int) string { return strings.Repeat("q", inlineMax-4) + strconv.Itoa(i*i) }, // around inlineMax
+	func(i int) string { return strings.Repeat("\xff", i%300) + strings.Repeat("\x00", i/300) },
+	func(i int) string {
+		if i%3 == 0 {
+			return twins()[i/3%len(twins())]
+		}
+		return "m" + strconv.Itoa(i)
+	},
 }
 
-func (m model) sorted() (all []pair) {
-	for k, v := range m {
-		all = append(all, pair{k, v})
+var extremeScores = []float64{0, math.Copysign(0, -1), math.Inf(1), math.Inf(-1), 5e-324, -5e-324, math.MaxFloat64, -math.MaxFloat64, 1, -1}
+
+// A scoreKind returns a score from the step of the test and the member's present score.
+var scoreKinds = []func(r *rand.Rand, step int, old float64) float64{
+	func(*rand.Rand, int, float64) float64 { return 0 },
+	func(r *rand.Rand, _ int, _ float64) float64 { return float64(r.IntN(2000) - 1000) },
+	func(r *rand.Rand, _ int, _ float64) float64 { return r.NormFloat64() },
+	func(_ *rand.Rand, step int, _ float64) float64 { return float64(1767000000000 + step/3) },
+	func(_ *rand.Rand, step int, _ float64) float64 { return -float64(step) / 4 },
+	func(r *rand.Rand, _ int, old float64) float64 { return old + float64(r.IntN(9)-3)/2 },
+	func(r *rand.Rand, _ int, _ float64) float64 { return extremeScores[r.IntN(len(extremeScores))] },
+}
+
+// workload makes the same random edits to a set and its model.
+type workload struct {
+	r       *rand.Rand
+	members int
+	member  func(i int) string
+	score   func(r *rand.Rand, step int, old float64) float64
+	step    int
+}
+
+func newWorkload(seed, members int) *workload {
+	return &workload{
+		r: rand.New(rand.NewPCG(uint64(seed), 1)), members: members,
+		member: memberKinds[seed%len(memberKinds)], score: scoreKinds[seed%len(scoreKinds)],
 	}
-	slices.SortFunc(all, func(a, b pair) int {
-		if before(a.score, []byte(a.member), b.score, []byte(b.member)) {
-			return -1
+}
+
+func (w *workload) edit(t *testing.T, s *Set, m model, steps, putPercent int) {
+	for range steps {
+		w.step++
+		member := w.member(w.r.IntN(w.members))
+		old, want := m[member]
+		var got bool
+		if w.r.IntN(100) < putPercent {
+			score := w.score(w.r, w.step, old)
+			got = s.Put([]byte(member), score)
+			m.put(member, score)
+		} else {
+			got = remove(s, []byte(member))
+			delete(m, member)
 		}
-		return 1
+		if got != want {
+			t.Fatalf("step %d: found %q: %v", w.step, member, got)
+		}
+	}
+}
+
+func (w *workload) removeRange(s *Set, m model) {
+	from := w.r.IntN(s.Len() + 1)
+	to := from + w.r.IntN(s.Len()-from+1)
+	for _, p := range m.sorted()[from:to] {
+		delete(m, p.member)
+	}
+	s.RemoveRange(from, to)
+}
+
+// attach moves s to a pool that overwrites freed blocks. At the end, it frees s and checks that no block is left.
+func attach(t *testing.T, s *Set) {
+	p := pool.New(arena.NewArena())
+	p.Poison = true
+	v := pool.Visitor{Budget: math.MaxInt}
+	v.Attach(s, p)
+	t.Cleanup(func() {
+		for cursor := uint64(0); ; {
+			v.Budget = 5
+			cursor = v.Free(s, cursor)
+			if cursor == 0 {
+				break
+			}
+		}
+		assert.Zero(t, p.Stats().Blocks)
+		p.Close()
 	})
-	return all
-}
-
-func contents(s *Set) (all []pair) {
-	if s.Len() == 0 {
-		return nil
-	}
-	it := s.From(0)
-	for ok := true; ok; ok = it.Step(false) {
-		m, sc := it.Here()
-		all = append(all, pair{string(m), sc})
-	}
-	return all
-}
-
-// check says what always holds.
-func check(t *testing.T, s *Set, m model) {
-	t.Helper()
-	require.Equal(t, len(m), s.Len())
-	want := m.sorted()
-	require.Equal(t, want, contents(s))
-	if s.n == 0 {
-		require.Zero(t, s.live)
-		return
-	}
-	var walk func(k *kid, height int) int
-	nodes := 0
-	walk = func(k *kid, height int) int {
-		nodes++
-		require.Equal(t, height == 0, k.leaf != nil)
-		was := *k
-		k.refresh()
-		require.Equal(t, was, *k, "count or first member of a subtree")
-		if k.leaf != nil {
-			return k.leaf.n
-		}
-		n := 0
-		for i := range k.inner.n {
-			n += walk(&k.inner.kids[i], height-1)
-		}
-		return n
-	}
-	require.Equal(t, s.n, walk(&s.root, s.height))
-	seen := map[*segment]bool{}
-	inTable := 0
-	bytes := int64(setBytes + nodes*nodeBytes)
-	for rank := 0; rank < s.n; {
-		var k *kid
-		k, rank = s.leafAt(rank, false)
-		bytes += k.leaf.block.Size() - nodeBytes
-	}
-	for _, g := range s.dir {
-		if !seen[g] {
-			seen[g] = true
-			inTable += g.n
-			bytes += g.block.Size()
-		}
-	}
-	require.Equal(t, s.n, inTable)
-	live, used := int64(0), int64(0)
-	for _, c := range s.chunks {
-		live += int64(c.live)
-		used += int64(len(c.data))
-		if c.data != nil {
-			bytes += pool.Of(c.data).Size()
-		}
-	}
-	require.Equal(t, s.live, live)
-	require.Equal(t, s.used, used)
-	require.Equal(t, bytes, s.bytes+s.owner.Bytes(), "memory count")
-	for i := 0; i < len(want); i += 1 + len(want)/50 {
-		rank, score, ok := s.Rank([]byte(want[i].member))
-		require.True(t, ok)
-		require.Equal(t, i, rank)
-		require.Equal(t, want[i].score, score)
-	}
 }
 
 func TestAgainstModel(t *testing.T) {
-	for _, c := range []struct {
-		name            string
-		members, scores int
-		long            bool
-		ops             int
-	}{
-		{"few members", 50, 5, false, 4000},
-		{"many members", 8000, 40000, false, 24000},
-		{"all scores equal", 3000, 1, false, 10000},
-		{"long members", 300, 10, true, 6000},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			r := rand.New(rand.NewPCG(1, 2))
-			s, m := New(), model{}
-			name := func() string {
-				n := r.IntN(c.members)
-				if c.long {
-					return string(bytes.Repeat([]byte{byte(n)}, 1+n*n/5)) + fmt.Sprint(n)
-				}
-				return fmt.Sprint("m", n)
-			}
-			for i := range c.ops {
-				member, score := name(), float64(r.IntN(c.scores))
-				// Phases of growth and decay.
-				if (i*5/c.ops)%2 == 0 && r.IntN(10) < 8 || r.IntN(10) < 3 {
-					_, had := m[member]
-					require.Equal(t, had, s.Put([]byte(member), score))
-					m[member] = score
-				} else {
-					was, had := m[member]
-					score, ok := s.Remove([]byte(member))
-					require.Equal(t, had, ok)
-					require.Equal(t, was, score)
-					delete(m, member)
-				}
-				if i%(c.ops/8) == 0 {
-					check(t, s, m)
-				}
-			}
-			check(t, s, m)
-			for s.Len() > 0 {
-				from := r.IntN(s.Len())
-				to := from + r.IntN(s.Len()-from) + 1
-				for _, p := range m.sorted()[from:to] {
-					delete(m, p.member)
-				}
-				s.RemoveRange(from, to)
+	for seed := range len(memberKinds) * len(scoreKinds) {
+		members := []int{10, 150, 1200, 400, 5000}[seed%5]
+		t.Run(strconv.Itoa(seed), func(t *testing.T) {
+			w, s, m := newWorkload(seed, members), New(), model{}
+			attach(t, s)
+			for _, putPercent := range []int{95, 10, 70} {
+				w.edit(t, s, m, 2*members+200, putPercent)
 				check(t, s, m)
 			}
-			s.Put([]byte("again"), 1)
-			check(t, s, model{"again": 1})
+			for range 3 {
+				w.removeRange(s, m)
+				check(t, s, m)
+			}
+			s.RemoveRange(0, s.Len())
+			clear(m)
+			check(t, s, m)
+			w.edit(t, s, m, 20, 100)
+			check(t, s, m)
 		})
 	}
 }
 
-func TestCloneIsIndependent(t *testing.T) {
-	r := rand.New(rand.NewPCG(3, 4))
-	s, m := New(), model{}
-	edit := func(s *Set, m model) {
-		for range 300 {
-			member := fmt.Sprint(r.IntN(3000))
-			if r.IntN(3) == 0 {
-				s.Remove([]byte(member))
-				delete(m, member)
-			} else {
-				sc := float64(r.IntN(1000))
-				s.Put([]byte(member), sc)
-				m[member] = sc
-			}
-		}
-		if s.Len() > 20 {
-			for _, p := range m.sorted()[5:10] {
-				delete(m, p.member)
-			}
-			s.RemoveRange(5, 10)
-		}
-	}
-	type frozen struct {
-		s *Set
-		m model
-	}
-	var all []frozen
-	copyOf := func(m model) model {
-		c := model{}
-		for k, v := range m {
-			c[k] = v
-		}
-		return c
-	}
-	for range 12 {
-		edit(s, m)
-		c := s.Clone()
-		all = append(all, frozen{c, copyOf(m)})
-		edit(s, m)
-		if r.IntN(2) == 0 { // a clone that is edited, as COPY does, and cloned again
-			d := c.Clone()
-			dm := copyOf(all[len(all)-1].m)
-			edit(d, dm)
-			all = append(all, frozen{d, dm})
-		}
-	}
+// Members of this length make small leaves, so the tree gets three levels of inner nodes.
+func TestTallTreeGrowsAndShrinks(t *testing.T) {
+	w, s, m := newWorkload(2, 20_000), New(), model{}
+	w.member = func(i int) string { return strconv.Itoa(i) + strings.Repeat("x", 240) }
+	w.edit(t, s, m, 30_000, 100)
+	require.EqualValues(t, 3, s.height)
 	check(t, s, m)
-	for _, f := range all {
-		check(t, f.s, f.m)
+	full := s.Bytes()
+	w.edit(t, s, m, 90_000, 0)
+	check(t, s, m)
+	assert.Less(t, s.height, uint8(3))
+	assert.Less(t, s.Bytes(), full/40)
+}
+
+func TestClonesAreIndependent(t *testing.T) {
+	for seed := range len(memberKinds) {
+		w, s, m := newWorkload(seed, 1500), New(), model{}
+		attach(t, s)
+		clones := map[*Set]model{}
+		for round := range 6 {
+			w.edit(t, s, m, 700, 80)
+			c := s.Clone()
+			clones[c] = maps.Clone(m)
+			w.removeRange(s, m)
+			if round%2 == 0 { // COPY edits a clone, and a snapshot may clone that
+				d, dm := c.Clone(), maps.Clone(clones[c])
+				w.edit(t, d, dm, 500, 60)
+				clones[d] = dm
+			}
+		}
+		check(t, s, m)
+		for c, cm := range clones {
+			check(t, c, cm)
+			c.Owner().Release()
+		}
 	}
 }
 
-// A clone is read by another goroutine while its origin goes on (run with -race).
+// Another goroutine reads a clone while its origin changes. The race detector checks that they share no write.
 func TestCloneIsReadBesideEdits(t *testing.T) {
-	s := New()
-	for i := range 5000 {
-		s.Put(fmt.Appendf(nil, "m%d", i), float64(i%97))
-	}
-	want := contents(s)
-	c := s.Clone()
+	w, s, m := newWorkload(2, 5000), New(), model{}
+	w.edit(t, s, m, 5000, 100)
+	want, c := m.sorted(), s.Clone()
 	got := make(chan []pair)
-	go func() { got <- contents(c) }()
-	for i := range 5000 {
-		s.Put(fmt.Appendf(nil, "m%d", i), float64(i%89))
-		s.Put(fmt.Appendf(nil, "n%d", i), 1)
-		s.Remove(fmt.Appendf(nil, "m%d", i/2))
-	}
+	go func() { got <- contents(c, false) }()
+	w.edit(t, s, m, 10_000, 50)
 	assert.Equal(t, want, <-got)
 }
 
-func TestSearchAndWalkBack(t *testing.T) {
-	s := New()
-	for i := range 1000 {
-		s.Put(fmt.Appendf(nil, "%04d", i), float64(i/10))
+func TestBuilderAndLoader(t *testing.T) {
+	for seed := range len(memberKinds) * len(scoreKinds) {
+		w, m := newWorkload(seed, []int{1, leafMax, 700, 2500, 30}[seed%5]), model{}
+		for i := range w.members {
+			m.put(w.member(i), w.score(w.r, i, 0))
+		}
+		pairs := m.sorted()
+		b := NewBuilder(seed % 2 * len(pairs))
+		for _, p := range pairs {
+			b.Append([]byte(p.member), p.score())
+		}
+		slices.Reverse(pairs)
+		if tail := pairs[len(pairs)/2:]; seed%4 == 0 {
+			w.r.Shuffle(len(tail), func(i, j int) { tail[i], tail[j] = tail[j], tail[i] })
+		}
+		loaded := New()
+		l := NewLoader(loaded)
+		for _, p := range pairs {
+			require.True(t, l.Add([]byte(p.member), p.score()))
+		}
+		require.True(t, l.Finish())
+		for _, s := range []*Set{b.Finish(), loaded} {
+			edited := maps.Clone(m)
+			check(t, s, edited)
+			w.edit(t, s, edited, 300, 50)
+			check(t, s, edited)
+		}
 	}
-	for _, bound := range []float64{-1, 0, 0.5, 50, 99, 100} {
-		want := 0
-		for i := range 1000 {
-			if float64(i/10) < bound {
-				want++
+	check(t, NewBuilder(0).Finish(), model{})
+}
+
+func TestLoaderFindsDuplicates(t *testing.T) {
+	const n = 3 * leafMax
+	for _, member := range memberKinds[:4] {
+		for _, at := range [][2]int{{0, 1}, {0, n - 1}, {5, leafMax + 5}, {n - 2, n - 1}} {
+			for _, direction := range []int{-1, 1} {
+				l, distinct := NewLoader(New()), true
+				for i := range n {
+					name := member(i)
+					if i == at[1] {
+						name = member(at[0])
+					}
+					distinct = l.Add([]byte(name), float64(direction*i))
+				}
+				assert.False(t, distinct && l.Finish(), "positions %v, direction %d", at, direction)
 			}
 		}
-		assert.Equal(t, want, s.Search(func(sc float64, _ []byte) bool { return sc < bound }), bound)
-	}
-	it := s.From(999)
-	for i := 999; i >= 0; i-- {
-		m, _ := it.Here()
-		require.Equal(t, fmt.Sprintf("%04d", i), string(m))
-		require.Equal(t, i > 0, it.Step(true))
 	}
 }
 
-// What stays in the set during a whole scan is seen exactly once, whatever else happens.
-func TestScan(t *testing.T) {
-	r := rand.New(rand.NewPCG(5, 6))
-	s := New()
-	for i := range 3000 {
-		s.Put(fmt.Appendf(nil, "stays%d", i), 1)
+func TestCountBefore(t *testing.T) {
+	for _, member := range memberKinds {
+		s, m := New(), model{}
+		for i := 0; i < 4000; i += 2 {
+			s.Put([]byte(member(i)), 1)
+			m[member(i)] = 1
+		}
+		members := slices.Sorted(maps.Keys(m))
+		for i := 0; i < 4000; i += 7 {
+			for _, bound := range []string{member(i), member(i)[:len(member(i))/2]} {
+				before, found := slices.BinarySearch(members, bound)
+				require.Equal(t, before, s.CountBefore([]byte(bound), false))
+				require.Equal(t, before-mask(found), s.CountBefore([]byte(bound), true))
+			}
+		}
+	}
+}
+
+func TestEachCommon(t *testing.T) {
+	for seed := range 2 * len(memberKinds) {
+		w, a, b, am, bm := newWorkload(seed, 3000), New(), New(), model{}, model{}
+		w.edit(t, a, am, 3000, 70)
+		w.edit(t, b, bm, []int{100, 3000}[seed/len(memberKinds)], 70)
+		var want []string
+		for member := range am {
+			if _, ok := bm[member]; ok {
+				want = append(want, member)
+			}
+		}
+		slices.Sort(want)
+		for _, sets := range [][2]*Set{{a, b}, {b, a}} {
+			var got []string
+			sets[0].EachCommon(sets[1], func(member []byte) bool {
+				got = append(got, string(member))
+				return true
+			})
+			slices.Sort(got)
+			require.Equal(t, want, got)
+		}
+	}
+}
+
+// A member that stays in the set during a whole scan is visited exactly once, while the index grows and shrinks.
+func TestScanBesideEdits(t *testing.T) {
+	s, stay := New(), slices.Clone(twins())
+	for i := range 400 {
+		stay = append(stay, "stays:"+strconv.Itoa(i))
+	}
+	for _, member := range stay {
+		s.Put([]byte(member), 1)
 	}
 	seen := map[string]int{}
-	cursor, calls := uint64(0), 0
-	for {
-		before := len(seen)
-		cursor = s.Scan(cursor, 10, func(m []byte, _ float64) { seen[string(m)]++ })
-		calls++
-		require.LessOrEqual(t, len(seen)-before, 12)
-		if cursor == 0 {
-			break
-		}
-		for range 50 { // grows, then shrinks
-			if calls < 150 {
-				s.Put(fmt.Appendf(nil, "goes%d", r.IntN(20000)), 2)
+	for cursor, calls := uint64(0), 0; calls == 0 || cursor != 0; calls++ {
+		visits := 0
+		cursor = s.Scan(cursor, 10, func(member []byte, _ float64) {
+			seen[string(member)]++
+			visits++
+		})
+		require.LessOrEqual(t, visits, 12)
+		for i := range 500 {
+			if member := fmt.Appendf(nil, "passes:%d:%d", calls%20, i); calls%40 < 20 {
+				s.Put(member, float64(i%3))
 			} else {
-				s.Remove(fmt.Appendf(nil, "goes%d", r.IntN(20000)))
+				remove(s, member)
 			}
 		}
 	}
-	for i := range 3000 {
-		require.Equal(t, 1, seen[fmt.Sprintf("stays%d", i)])
-	}
-	assert.Zero(t, New().Scan(0, 10, func([]byte, float64) { t.Fail() }))
-}
-
-// The log gives memory back bit by bit when members leave here and there.
-func TestLogIsEmptiedAsMembersLeave(t *testing.T) {
-	s := New()
-	const n = 40000
-	for i := range n {
-		s.Put(fmt.Appendf(nil, "member:%d", i), float64(i))
-	}
-	full := s.used
-	for i := range n {
-		if i%4 != 0 {
-			s.Remove(fmt.Appendf(nil, "member:%d", i))
-		}
-	}
-	assert.Less(t, s.used, full/2)
-	assert.Equal(t, n/4, s.Len())
-	for i := 0; i < n; i += 4 {
-		_, ok := s.Score(fmt.Appendf(nil, "member:%d", i))
-		require.True(t, ok)
+	for _, member := range stay {
+		require.Equal(t, 1, seen[member], member)
 	}
 }
 
 func TestBytesPerMember(t *testing.T) {
-	s := New()
-	const n = 200000
-	r := rand.New(rand.NewPCG(7, 8))
-	for i := range n {
-		s.Put(fmt.Appendf(nil, "member:%07d", i), r.Float64())
-	}
-	per := float64(s.Bytes()) / n
-	t.Logf("%.1f bytes for each member of 14", per)
-	assert.Less(t, per, 80.0) // a skip list node, a dict entry and an SDS take some 110
-}
-
-func BenchmarkPut(b *testing.B) {
-	s := New()
-	r := rand.New(rand.NewPCG(7, 8))
-	var buf [20]byte
-	b.ReportAllocs()
-	for b.Loop() {
-		s.Put(fmt.Appendf(buf[:0], "m%d", r.IntN(1000000)), r.Float64())
-	}
-}
-
-func BenchmarkScore(b *testing.B) {
-	s := New()
-	for i := range 1000000 {
-		s.Put(fmt.Appendf(nil, "m%d", i), float64(i))
-	}
-	r := rand.New(rand.NewPCG(7, 8))
-	var buf [20]byte
-	b.ReportAllocs()
-	for b.Loop() {
-		s.Score(fmt.Appendf(buf[:0], "m%d", r.IntN(1000000)))
+	const n = 30_000
+	for _, c := range []struct {
+		name   string
+		format string
+		score  func(r *rand.Rand) float64
+		most   float64
+	}{
+		{"16 bytes with a prefix, integer scores", "player:%09[1]d", func(r *rand.Rand) float64 { return float64(r.IntN(1e6)) }, 23},
+		{"32 random bytes, fractional scores", "%016[2]x%016[2]x", (*rand.Rand).Float64, 52},
+	} {
+		r, s := rand.New(rand.NewPCG(7, 8)), New()
+		member := func(i uint64) []byte { return fmt.Appendf(nil, c.format, i*7919%1e9, i*0x9e3779b97f4a7c15) }
+		for i := range uint64(n) {
+			s.Put(member(i), c.score(r))
+		}
+		assert.Less(t, float64(s.Bytes())/n, c.most, c.name)
+		for i := range uint64(n) {
+			require.True(t, remove(s, member(i)))
+			s.Put(member(n+i), c.score(r))
+		}
+		assert.Less(t, float64(s.Bytes())/n, c.most*1.1, "%s, replaced", c.name)
 	}
 }
 
-// Every member of a log chunk may be gone by the time the chunk is full.
-func TestShortLivedMembersLeaveNoChunks(t *testing.T) {
+func TestMemoryFollowsRemovals(t *testing.T) {
 	s := New()
-	s.Put([]byte("stays"), 0)
-	for i := range 5000 {
-		member := fmt.Appendf(nil, "%0100d", i)
-		s.Put(member, 1)
-		s.Remove(member)
+	for i := range 100_000 {
+		s.Put(strconv.AppendInt(nil, int64(i), 10), float64(i))
 	}
-	require.Less(t, s.Bytes(), int64(4*chunkMax))
-}
-
-// before is the order of sorted sets.
-func before(score float64, member []byte, thanScore float64, thanMember []byte) bool {
-	if score != thanScore {
-		return score < thanScore
-	}
-	return bytes.Compare(member, thanMember) < 0
+	s.RemoveRange(0, s.Len()-100)
+	assert.Less(t, s.Bytes(), int64(12<<10))
 }

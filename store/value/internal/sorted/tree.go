@@ -1,552 +1,382 @@
 package sorted
 
 import (
-	"bytes"
-	"unsafe"
+	"sort"
 
 	"github.com/sextantdb/sextant/store/internal/pool"
 )
 
-const (
-	leafMax  = 83 // a leaf fills a size class of the arena
-	innerMax = 31 // an inner node is 1,024 bytes, a size that Go allocates without loss
+// innerMax is the number of children at which an inner node is split.
+const innerMax = 32
 
-	leafMin   = leafMax / 3
-	innerMin  = innerMax / 3
-	nodeBytes = 1024
-
-	// maxHeight bounds the tree: innerMin nodes a level are far beyond 32-bit refs.
-	maxHeight = 16
-)
-
-// leaf holds members in order. It lives in a block, where its scores and refs follow it.
-type leaf struct {
-	block pool.Block
-	n     int
-	room  int // leafMax, except in a root that has never been full
-}
-
-const leafEntryBytes = 8 + 4
-
-func (l *leaf) scores() []float64 {
-	return unsafe.Slice((*float64)(unsafe.Add(unsafe.Pointer(l), unsafe.Sizeof(*l))), l.room)
-}
-
-func (l *leaf) refs() []uint32 {
-	return unsafe.Slice((*uint32)(unsafe.Add(unsafe.Pointer(l), int(unsafe.Sizeof(*l))+8*l.room)), l.room)
-}
-
-// inner holds what is below it in order.
+// inner is a node above the leaves. Leaves are at level 0, and the root is at level Set.height.
 type inner struct {
-	gen  uint64
-	n    int
-	kids [innerMax]kid
+	block    pool.Block
+	n        int
+	children [innerMax]child
 }
 
-// kid is a subtree as its parent (for the root: the Set) knows it. Exactly one of inner and
-// leaf is set, or none if the tree is empty.
-type kid struct {
-	inner *inner
-	leaf  *leaf
-	// score and ref are those of its first member.
-	score float64
-	ref   uint32
-	n     uint32 // members in it
+// child describes a subtree to its parent.
+type child struct {
+	score float64 // of its first member
+	count uint32  // of its members
+	id    uint32
 }
 
-// behind reports whether (score, ref) comes after (thanScore, thanMember).
-func (s *Set) behind(score float64, ref uint32, thanScore float64, thanMember []byte) bool {
-	if score != thanScore {
-		return score > thanScore
+func countMembers(children []child) (n int) {
+	for i := range children {
+		n += int(children[i].count)
 	}
-	return bytes.Compare(s.member(ref), thanMember) > 0
+	return n
 }
 
-// own makes the node of k one that may be changed.
-func (s *Set) own(k *kid) {
-	switch {
-	case k.leaf != nil && s.owner.Shared(&k.leaf.block):
-		k.leaf = pool.As[leaf](s.owner.Move(&k.leaf.block))
-	case k.inner != nil && k.inner.gen != s.gen:
-		own := *k.inner
-		own.gen = s.gen
-		k.inner = &own
+// edgeLeaf returns the first or the last leaf below a node.
+func (s *Set) edgeLeaf(id uint32, level uint8, last bool) uint32 {
+	for ; level > 0; level-- {
+		in := s.inner(id)
+		id = in.children[(in.n-1)&mask(last)].id
 	}
+	return id
 }
 
-// refresh takes first member and count from k's node.
-func (k *kid) refresh() {
-	if l := k.leaf; l != nil {
-		k.n = uint32(l.n)
-		k.score, k.ref = l.scores()[0], l.refs()[0]
-		return
+// childFor returns the slot of the subtree in which a score and member belong.
+func (s *Set) childFor(in *inner, level uint8, score float64, member []byte) int {
+	lo := 1 // becomes the first child that starts after the member
+	for n := in.n - 1; n > 0; n >>= 1 {
+		lo += (n - n>>1) & mask(in.children[(lo+(n-1)>>1)&(innerMax-1)].score < score)
 	}
-	in := k.inner
-	k.n = 0
-	for i := range in.n {
-		k.n += in.kids[i].n
-	}
-	k.score, k.ref = in.kids[0].score, in.kids[0].ref
-}
-
-// towards is the index of the subtree that (score, member) is in or belongs to.
-func (s *Set) towards(in *inner, score float64, member []byte) int {
-	lo, hi := 1, in.n // the first kid, from 1 on, that begins behind the member
-	for n := hi - lo; n > 0; n /= 2 {
-		lo += (n - n/2) & mask(in.kids[lo+(n-1)/2].score < score)
-	}
-	if lo == hi || in.kids[lo].score != score {
+	if lo == in.n || in.children[lo].score != score || len(member) == 0 {
 		return lo - 1
 	}
-	for lo < hi {
-		m := (lo + hi) / 2
-		if s.behind(in.kids[m].score, in.kids[m].ref, score, member) {
-			hi = m
+	for hi := in.n; lo < hi; {
+		middle := (lo + hi) >> 1
+		if c := &in.children[middle]; c.score == score && s.compare(s.leaf(s.edgeLeaf(c.id, level-1, false)), 0, member) < 0 {
+			lo = middle + 1
 		} else {
-			lo = m + 1
+			hi = middle
 		}
 	}
 	return lo - 1
 }
 
-// mask returns all one bits for true and 0 for false, without a branch.
-func mask(b bool) (m int) {
-	if b {
-		m = 1
+// CountBelow returns the number of members with a lower score.
+func (s *Set) CountBelow(score float64) (rank int) {
+	id := s.root
+	for level := s.height; level > 0; level-- {
+		in := s.inner(id)
+		slot := s.childFor(in, level, score, nil)
+		id, rank = in.children[slot].id, rank+countMembers(in.children[:slot])
 	}
-	return -m
+	return rank + s.position(s.leaf(id), score, nil)
 }
 
-// CountBefore returns the number of members that sort before the given score and member.
-func (s *Set) CountBefore(score float64, member []byte) int {
-	if s.n == 0 {
-		return 0
+// CountBefore returns the number of members that are less than member, or also equal to it. It ignores the scores, so the
+// result is meaningful only if the members are in lexicographical order.
+func (s *Set) CountBefore(member []byte, orEqual bool) (rank int) {
+	beyond := func(l *leaf, row int) bool {
+		c := s.compare(l, row, member)
+		return c > 0 || c == 0 && !orEqual
 	}
-	k, rank := &s.root, 0
-	for k.inner != nil {
-		in := k.inner
-		at := s.towards(in, score, member)
-		for i := range in.kids[:at] {
-			rank += int(in.kids[i].n)
+	id := s.root
+	for level := s.height; level > 0; level-- {
+		in := s.inner(id)
+		slot := sort.Search(in.n-1, func(i int) bool { return beyond(s.leaf(s.edgeLeaf(in.children[i+1].id, level-1, false)), 0) })
+		id, rank = in.children[slot].id, rank+countMembers(in.children[:slot])
+	}
+	l := s.leaf(id)
+	return rank + sort.Search(int(l.n), func(row int) bool { return beyond(l, row) })
+}
+
+// rankOf returns the number of members before a node.
+func (s *Set) rankOf(id uint32) (rank int) {
+	for id != s.root {
+		n := s.nodes.get(id)
+		id, rank = n.parent, rank+countMembers(s.inner(n.parent).children[:n.slot])
+	}
+	return rank
+}
+
+// leafAt returns the leaf and the row of a rank. REQUIRES: 0 <= rank < Len.
+func (s *Set) leafAt(rank int) (id uint32, row int) {
+	id = s.root
+	for range s.height {
+		in, slot := s.inner(id), 0
+		for ; rank >= int(in.children[slot].count); slot++ {
+			rank -= int(in.children[slot].count)
 		}
-		k = &in.kids[at]
+		id = in.children[slot].id
 	}
-	return rank + s.indexIn(k.leaf, score, member)
+	return id, rank
 }
 
-// indexIn is where (score, member) is in the leaf, or belongs.
-func (s *Set) indexIn(l *leaf, score float64, member []byte) int {
-	scores := l.scores()[:l.n]
-	lo := 0
-	for n := len(scores); n > 0; n /= 2 { // a branch on the comparison would be mispredicted every other time
-		lo += (n - n/2) & mask(scores[lo+(n-1)/2] < score)
-	}
-	hi := len(scores)
-	if lo+1 < hi && scores[lo+1] != score { // only equal scores need their members compared
-		hi = lo + 1
-	}
-	for lo < hi {
-		m := (lo + hi) / 2
-		if l.scores()[m] < score || l.scores()[m] == score && bytes.Compare(s.member(l.refs()[m]), member) < 0 {
-			lo = m + 1
-		} else {
-			hi = m
+// neighbor returns the next or the previous leaf, if there is one.
+func (s *Set) neighbor(id uint32, previous bool) (uint32, bool) {
+	for level := uint8(0); id != s.root; level++ {
+		n := s.nodes.get(id)
+		in, slot := s.inner(n.parent), int(n.slot)+(1|mask(previous))
+		if slot >= 0 && slot < in.n {
+			return s.edgeLeaf(in.children[slot].id, level, previous), true
 		}
+		id = n.parent
 	}
-	return lo
+	return 0, false
 }
 
-// newLeaf makes an empty leaf with room for at least that many members, up to leafMax.
-func (s *Set) newLeaf(members int) *leaf {
-	head := pool.SizeOf[leaf]()
-	room := min((pool.Room(head+leafEntryBytes*members)-head)/leafEntryBytes, leafMax)
-	l := pool.As[leaf](s.owner.Alloc(head + leafEntryBytes*room))
-	l.n, l.room = 0, room
-	return l
-}
-
-// growLeaf replaces l by a larger leaf.
-func (s *Set) growLeaf(l *leaf) *leaf {
-	to := s.newLeaf(2 * l.room)
-	to.n = copy(to.scores(), l.scores()[:l.n])
-	copy(to.refs(), l.refs()[:l.n])
-	s.owner.Free(&l.block)
-	return to
-}
-
-// dropNode frees the node of k, but not the nodes below it.
-func (s *Set) dropNode(k *kid) {
-	if k.leaf != nil {
-		s.owner.Free(&k.leaf.block)
-	} else if k.inner != nil {
-		s.bytes -= nodeBytes
+// addCount tells the ancestors of a node that it has delta more members.
+func (s *Set) addCount(id uint32, delta int) {
+	for id != s.root {
+		n := s.nodes.get(id)
+		s.ownInner(n.parent).children[n.slot].count += uint32(delta)
+		id = n.parent
 	}
 }
 
-func (s *Set) newInner() *inner {
-	s.bytes += nodeBytes
-	return &inner{gen: s.gen}
+// setFirstScore tells the ancestors of a node the score of its first member.
+func (s *Set) setFirstScore(id uint32, score float64) {
+	for slot := uint32(0); slot == 0 && id != s.root; {
+		n := s.nodes.get(id)
+		id, slot = n.parent, n.slot
+		s.ownInner(id).children[slot].score = score
+	}
 }
 
-func (s *Set) treeInsert(score float64, ref uint32, member []byte) {
-	if s.root.leaf == nil && s.root.inner == nil {
-		s.root.leaf = s.newLeaf(2)
-		s.height = 0
+// insert adds an item to the tree and returns its leaf. The caller maintains the item's entry in the index.
+func (s *Set) insert(it *item) (id uint32) {
+	id = s.root
+	for level := s.height; level > 0; level-- {
+		in := s.ownInner(id)
+		c := &in.children[s.childFor(in, level, it.score, it.member)]
+		c.count++
+		id = c.id
 	}
-	right, split := s.insert(&s.root, s.height, score, ref, member)
-	if !split {
-		return
-	}
-	in := s.newInner()
-	in.kids[0], in.kids[1], in.n = s.root, right, 2
-	s.root = kid{inner: in}
-	s.root.refresh()
-	s.height++
-}
-
-// insert puts a new member under k. If k's node was full, its right half is returned.
-func (s *Set) insert(k *kid, height int, score float64, ref uint32, member []byte) (right kid, split bool) {
-	s.own(k)
-	if height == 0 {
-		if k.leaf.n == k.leaf.room && k.leaf.room < leafMax {
-			k.leaf = s.growLeaf(k.leaf)
-		}
-		l := k.leaf
-		i := s.indexIn(l, score, member)
-		if l.n < leafMax {
-			l.insert(i, score, ref)
-			k.refresh()
-			return kid{}, false
-		}
-		r := s.newLeaf(leafMax)
-		half := splitAt(i, leafMax)
-		r.n = copy(r.scores(), l.scores()[half:])
-		copy(r.refs(), l.refs()[half:])
-		l.n = half
-		if i < half || i == half && half < leafMax {
-			l.insert(i, score, ref)
-		} else {
-			r.insert(i-half, score, ref)
-		}
-		right.leaf = r
+	l := s.leaf(id)
+	row := s.position(l, it.score, it.member)
+	if l.n < leafMax && l.textBytes() < leafTextMax {
+		s.insertRow(id, row, it)
 	} else {
-		in := k.inner
-		i := s.towards(in, score, member)
-		below, split := s.insert(&in.kids[i], height-1, score, ref, member)
-		if !split {
-			k.n++
-			k.score, k.ref = in.kids[0].score, in.kids[0].ref
-			return kid{}, false
-		}
-		if in.n < innerMax {
-			in.insert(i+1, below)
-			k.refresh()
-			return kid{}, false
-		}
-		r := s.newInner()
-		half := splitAt(i+1, innerMax)
-		r.n = copy(r.kids[:], in.kids[half:])
-		clear(in.kids[half:])
-		in.n = half
-		if i+1 < half || i+1 == half && half < innerMax {
-			in.insert(i+1, below)
-		} else {
-			r.insert(i+1-half, below)
-		}
-		right.inner = r
+		id = s.splitLeaf(id, row, it)
 	}
-	k.refresh()
-	right.refresh()
-	return right, true
-}
-
-// splitAt says how many stay in the left node when one is to be inserted at i of a full one:
-// half, but all of them when it comes last. Members that arrive in order fill their nodes.
-func splitAt(i, full int) int {
-	if i == full {
-		return full
+	if row == 0 {
+		s.setFirstScore(id, it.score)
 	}
-	return full / 2
+	return id
 }
 
-func (l *leaf) insert(i int, score float64, ref uint32) {
-	copy(l.scores()[i+1:l.n+1], l.scores()[i:l.n])
-	copy(l.refs()[i+1:l.n+1], l.refs()[i:l.n])
-	l.scores()[i], l.refs()[i] = score, ref
-	l.n++
+// withAmpleSpare is withSpare for a leaf that grows at one end, where more members are likely to follow soon.
+func withAmpleSpare(used int) int { return used + used/3 }
+
+func (s *Set) insertRow(id uint32, row int, it *item) {
+	l, size := s.leaf(id), withSpare
+	if row == 0 || row == int(l.n) {
+		size = withAmpleSpare
+	}
+	if !l.accepts(it) {
+		d := newDraft()
+		d.addLeaf(l)
+		d.insert(row, it)
+		s.replace(id, &s.encodeLeaf(d, d.rows, size).block)
+		d.release()
+		return
+	}
+	needed := l.usedBytes() + 2 + int(l.width) + longRecordBytes
+	if !it.isLong() {
+		needed += len(it.member) - int(l.prefixLen) - longRecordBytes
+	}
+	if needed > l.block.Len() {
+		l = s.resizeLeaf(id, size(needed))
+	} else if s.owner.Shared(&l.block) {
+		l = s.ownLeaf(id)
+	}
+	l.insert(row, it)
 }
 
-func (l *leaf) remove(from, to int) {
-	copy(l.scores()[from:], l.scores()[to:l.n])
-	copy(l.refs()[from:], l.refs()[to:l.n])
-	l.n -= to - from
+// splitLeaf is insertRow for a full leaf. It returns the item's leaf.
+func (s *Set) splitLeaf(id uint32, row int, it *item) uint32 {
+	d := newDraft()
+	defer d.release()
+	l := s.leaf(id)
+	n := int(l.n)
+	if row == 0 || row == n && id == s.edgeLeaf(s.root, s.height, true) {
+		// The item is the first or the last of the set. Members that arrive in order fill their leaves and never move.
+		d.add(it)
+		added := s.nodes.add(&s.encodeLeaf(d, d.rows, withAmpleSpare).block)
+		if pool.Room(l.usedBytes()) < l.block.Len() {
+			s.resizeLeaf(id, l.usedBytes())
+		}
+		s.link(added, id, row == n, 0)
+		return added
+	}
+	d.addLeaf(l)
+	d.insert(row, it)
+	half := n / 2 // of the old rows
+	cut := half
+	if row <= half {
+		cut++
+	}
+	right := s.nodes.add(&s.encodeLeaf(d, d.rows[cut:], withSpare).block)
+	s.redirectRows(id, half, right)
+	s.replace(id, &s.encodeLeaf(d, d.rows[:cut], withSpare).block)
+	s.link(right, id, true, 0)
+	if row < cut {
+		return id
+	}
+	return right
 }
 
-func (in *inner) insert(i int, k kid) {
-	copy(in.kids[i+1:in.n+1], in.kids[i:in.n])
-	in.kids[i] = k
+// redirectRows points the index entries of a leaf's rows, starting at from, to another leaf.
+func (s *Set) redirectRows(id uint32, from int, to uint32) {
+	var room [leafMax]uint32
+	l := s.leaf(id)
+	for _, h := range s.hashRows(room[:0], l, from, int(l.n)) {
+		s.redirectEntry(s.segmentOf(h).search(h), newEntry(h, id), to)
+	}
+}
+
+func (s *Set) describe(id uint32, level uint8) child {
+	if level == 0 {
+		l := s.leaf(id)
+		return child{l.score(0), uint32(l.n), id}
+	}
+	in := s.inner(id)
+	return child{in.children[0].score, uint32(countMembers(in.children[:in.n])), id}
+}
+
+func (s *Set) newInner(children []child) (id uint32) {
+	in := pool.As[inner](s.owner.Alloc(pool.SizeOf[inner]()))
+	id = s.nodes.add(&in.block)
+	in.n = copy(in.children[:], children)
+	s.adopt(id, 0)
+	return id
+}
+
+// adopt records in the node table where the children of a node are, starting at a slot.
+func (s *Set) adopt(id uint32, from int) {
+	in := s.inner(id)
+	for slot := from; slot < in.n; slot++ {
+		n := s.nodes.edit(in.children[slot].id)
+		n.parent, n.slot = id, uint32(slot)
+	}
+}
+
+// link adds a new node to the tree, before or after its sibling. REQUIRES: the sibling's ancestors count the members of both.
+func (s *Set) link(id, sibling uint32, after bool, level uint8) {
+	if sibling == s.root {
+		s.root = s.newInner([]child{{id: sibling}})
+		s.height++
+	}
+	at := *s.nodes.get(sibling)
+	in, slot := s.ownInner(at.parent), int(at.slot)
+	in.children[slot] = s.describe(sibling, level)
+	if after {
+		slot++
+	}
+	copy(in.children[slot+1:], in.children[slot:in.n])
+	in.children[slot] = s.describe(id, level)
 	in.n++
+	s.adopt(at.parent, slot)
+	if in.n == innerMax {
+		in.n /= 2
+		s.link(s.newInner(in.children[in.n:]), at.parent, true, level+1)
+	}
 }
 
-func (in *inner) remove(i int) {
-	copy(in.kids[i:], in.kids[i+1:in.n])
-	in.n--
-	in.kids[in.n] = kid{}
-}
-
-// treeDelete takes out a member that is in the tree.
-func (s *Set) treeDelete(score float64, member []byte) {
-	s.delete(&s.root, s.height, score, member)
-	s.trimRoot()
-}
-
-func (s *Set) delete(k *kid, height int, score float64, member []byte) {
-	s.own(k)
-	if height == 0 {
-		i := s.indexIn(k.leaf, score, member)
-		k.leaf.remove(i, i+1)
-		k.refresh()
+// removeRows removes the rows from to to-1 of a leaf. The caller maintains their index entries and their long members.
+func (s *Set) removeRows(id uint32, from, to int) {
+	s.addCount(id, from-to)
+	if to-from == int(s.leaf(id).n) && id != s.root {
+		s.unlink(id)
 		return
 	}
-	in := k.inner
-	i := s.towards(in, score, member)
-	s.delete(&in.kids[i], height-1, score, member)
-	s.mend(in, i)
-	k.n--
-	k.score, k.ref = in.kids[0].score, in.kids[0].ref
-}
-
-// mend joins the kid i of in with a neighbour if it has become small and they fit together.
-// A kid without members goes in any case. It reports whether in has one kid less.
-func (s *Set) mend(in *inner, i int) bool {
-	k := &in.kids[i]
-	if k.n == 0 {
-		s.dropNode(k)
-		in.remove(i)
-		return true
+	l := s.ownLeaf(id)
+	l.remove(from, to)
+	if from == 0 {
+		s.setFirstScore(id, l.score(0))
 	}
-	if k.leaf != nil && k.leaf.n >= leafMin || k.inner != nil && k.inner.n >= innerMin {
-		return false
+	if oversized(&l.block, l.usedBytes()) {
+		l = s.resizeLeaf(id, l.usedBytes())
 	}
-	return i > 0 && s.join(in, i-1) || i+1 < in.n && s.join(in, i)
-}
-
-// join moves what kid i+1 of in holds into kid i, if there is room.
-func (s *Set) join(in *inner, i int) bool {
-	a, b := &in.kids[i], &in.kids[i+1]
-	switch {
-	case a.leaf != nil && a.leaf.n+b.leaf.n <= leafMax:
-		s.own(a)
-		copy(a.leaf.scores()[a.leaf.n:], b.leaf.scores()[:b.leaf.n])
-		copy(a.leaf.refs()[a.leaf.n:], b.leaf.refs()[:b.leaf.n])
-		a.leaf.n += b.leaf.n
-	case a.inner != nil && a.inner.n+b.inner.n <= innerMax:
-		s.own(a)
-		copy(a.inner.kids[a.inner.n:], b.inner.kids[:b.inner.n])
-		a.inner.n += b.inner.n
-	default:
-		return false
-	}
-	a.refresh()
-	s.dropNode(b)
-	in.remove(i + 1)
-	return true
-}
-
-// trimRoot keeps the root from being a node with nothing to choose from.
-func (s *Set) trimRoot() {
-	for {
-		switch {
-		case s.root.n == 0:
-			s.dropNode(&s.root)
-			s.root, s.height = kid{}, 0
-			return
-		case s.root.inner != nil && s.root.inner.n == 1:
-			s.root = s.root.inner.kids[0]
-			s.height--
-			s.bytes -= nodeBytes
-		default:
-			return
-		}
+	if l.n < leafMax/4 && l.textBytes() < leafTextMax/4 {
+		s.mergeWithSibling(id, s.mergeLeaves)
 	}
 }
 
-// rescore changes a member's score where it stands. It reports false, having changed
-// nothing, when the member must go elsewhere.
-func (s *Set) rescore(k *kid, height int, old, score float64, member []byte) bool {
-	s.own(k)
-	if height > 0 {
-		in := k.inner
-		i := s.towards(in, old, member)
-		if !s.rescore(&in.kids[i], height-1, old, score, member) {
-			return false
-		}
-		k.score = in.kids[0].score
-		return true
-	}
-	l := k.leaf
-	i := s.indexIn(l, old, member)
-	// At the leaf's ends the neighbours are elsewhere.
-	if i == 0 || i == l.n-1 || s.behind(l.scores()[i-1], l.refs()[i-1], score, member) || !s.behind(l.scores()[i+1], l.refs()[i+1], score, member) {
-		return false
-	}
-	l.scores()[i] = score
-	return true
-}
-
-// relocate tells the tree that a member lies elsewhere in the log.
-func (s *Set) relocate(k *kid, height int, score float64, member []byte, ref uint32) {
-	s.own(k)
-	if height == 0 {
-		k.leaf.refs()[s.indexIn(k.leaf, score, member)] = ref
-		k.ref = k.leaf.refs()[0]
+// mergeWithSibling tries to merge a small node with the sibling before it, and then with the one after it.
+func (s *Set) mergeWithSibling(id uint32, merge func(left, right child) (survivor uint32, ok bool)) {
+	if id == s.root {
 		return
 	}
-	in := k.inner
-	s.relocate(&in.kids[s.towards(in, score, member)], height-1, score, member, ref)
-	k.ref = in.kids[0].ref
-}
-
-// cut removes the members of ranks from to to-1 under k, which is left for the caller to
-// mend.
-func (s *Set) cut(k *kid, height, from, to int) {
-	s.own(k)
-	if height == 0 {
-		for _, ref := range k.leaf.refs()[from:to] {
-			s.forget(ref)
+	at := *s.nodes.get(id)
+	in := s.ownInner(at.parent)
+	for slot := max(int(at.slot), 1); slot <= int(at.slot)+1 && slot < in.n; slot++ {
+		left, right := in.children[slot-1], in.children[slot]
+		survivor, ok := merge(left, right)
+		if !ok {
+			continue
 		}
-		k.leaf.remove(from, to)
-		k.refresh()
-		return
-	}
-	in := k.inner
-	first, base := 0, 0
-	for ; base+int(in.kids[first].n) <= from; first++ {
-		base += int(in.kids[first].n)
-	}
-	end := first
-	for ; end < in.n && base < to; end++ {
-		n := int(in.kids[end].n)
-		s.cut(&in.kids[end], height-1, max(from-base, 0), min(to-base, n))
-		base += n
-	}
-	for untouched := in.n - end; first < in.n-untouched; {
-		if !s.mend(in, first) {
-			first++
-		}
-	}
-	k.refresh()
-}
-
-// Search is the number of members for which isBefore reports true. REQUIRES: it does so for
-// members up to some rank and for none after it.
-func (s *Set) Search(isBefore func(score float64, member []byte) bool) int {
-	if s.n == 0 {
-		return 0
-	}
-	k, rank := &s.root, 0
-	for k.inner != nil {
-		in := k.inner
-		lo, hi := 1, in.n
-		for lo < hi {
-			m := (lo + hi) / 2
-			if isBefore(in.kids[m].score, s.member(in.kids[m].ref)) {
-				lo = m + 1
-			} else {
-				hi = m
-			}
-		}
-		for i := range lo - 1 {
-			rank += int(in.kids[i].n)
-		}
-		k = &in.kids[lo-1]
-	}
-	l := k.leaf
-	lo, hi := 0, l.n
-	for lo < hi {
-		m := (lo + hi) / 2
-		if isBefore(l.scores()[m], s.member(l.refs()[m])) {
-			lo = m + 1
+		in.children[s.nodes.get(survivor).slot] = child{left.score, left.count + right.count, survivor}
+		if survivor == left.id {
+			s.unlink(right.id)
 		} else {
-			hi = m
+			s.unlink(left.id)
 		}
-	}
-	return rank + lo
-}
-
-// Iter walks the members in order, either way. It is valid until the Set changes.
-type Iter struct {
-	s    *Set
-	leaf *leaf
-	i    int
-	// path are the inner nodes above leaf, from the root down, and which kid was taken.
-	path [maxHeight]struct {
-		in *inner
-		i  int
+		return
 	}
 }
 
-// From returns an Iter whose next is the member of that rank. REQUIRES: 0 <= rank < Len.
-func (s *Set) From(rank int) (it Iter) {
-	it.s = s
-	k := &s.root
-	for d := 0; k.inner != nil; d++ {
-		in, i := k.inner, 0
-		for rank >= int(in.kids[i].n) {
-			rank -= int(in.kids[i].n)
-			i++
-		}
-		it.path[d].in, it.path[d].i = in, i
-		k = &in.kids[i]
+// mergeLeaves copies the rows of the smaller leaf to the larger one, unless the result would soon be split again.
+func (s *Set) mergeLeaves(left, right child) (survivor uint32, ok bool) {
+	if left.count+right.count > leafMax*3/4 || s.leaf(left.id).textBytes()+s.leaf(right.id).textBytes() > leafTextMax*3/4 {
+		return 0, false
 	}
-	it.leaf, it.i = k.leaf, rank
-	return it
+	d := newDraft()
+	defer d.release()
+	d.addLeaf(s.leaf(left.id))
+	d.addLeaf(s.leaf(right.id))
+	survivor, other := left.id, right.id
+	if left.count < right.count {
+		survivor, other = other, survivor
+	}
+	s.redirectRows(other, 0, survivor)
+	s.replace(survivor, &s.encodeLeaf(d, d.rows, exactly).block)
+	return survivor, true
 }
 
-// Here is the member that the Iter stands at.
-func (it *Iter) Here() (member []byte, score float64) {
-	return it.s.member(it.leaf.refs()[it.i]), it.leaf.scores()[it.i]
+func exactly(used int) int { return used }
+
+// mergeInner copies the children of the right node to the left one, unless the result would soon be split again.
+func (s *Set) mergeInner(left, right child) (survivor uint32, ok bool) {
+	n, from := s.inner(left.id).n, s.inner(right.id)
+	if n+from.n > innerMax*3/4 {
+		return 0, false
+	}
+	to := s.ownInner(left.id)
+	to.n += copy(to.children[n:], from.children[:from.n])
+	s.adopt(left.id, n)
+	return left.id, true
 }
 
-// Score is the score that Here returns.
-func (it *Iter) Score() float64 { return it.leaf.scores()[it.i] }
-
-// Step goes to the next member, or with back to the one before. It reports false, and the
-// Iter is of no more use, when there is none.
-func (it *Iter) Step(back bool) bool {
-	if back {
-		if it.i--; it.i >= 0 {
-			return true
-		}
-	} else if it.i++; it.i < it.leaf.n {
-		return true
+// unlink removes a node from the tree and frees it. REQUIRES: it is not the root, and no ancestor counts members for it.
+func (s *Set) unlink(id uint32) {
+	at := *s.nodes.get(id)
+	s.free(id)
+	if s.inner(at.parent).n == 1 {
+		s.unlink(at.parent)
+		return
 	}
-	d := it.s.height - 1
-	for ; d >= 0; d-- {
-		p := &it.path[d]
-		if back && p.i > 0 {
-			p.i--
-			break
-		}
-		if !back && p.i+1 < p.in.n {
-			p.i++
-			break
-		}
+	in := s.ownInner(at.parent)
+	copy(in.children[at.slot:], in.children[at.slot+1:in.n])
+	in.n--
+	s.adopt(at.parent, int(at.slot))
+	if at.slot == 0 {
+		s.setFirstScore(at.parent, in.children[0].score)
 	}
-	if d < 0 {
-		return false
+	if in.n < innerMax/4 {
+		s.mergeWithSibling(at.parent, s.mergeInner)
 	}
-	k := &it.path[d].in.kids[it.path[d].i]
-	for d++; k.inner != nil; d++ {
-		i := 0
-		if back {
-			i = k.inner.n - 1
-		}
-		it.path[d].in, it.path[d].i = k.inner, i
-		k = &k.inner.kids[i]
+	for s.height > 0 && s.inner(s.root).n == 1 {
+		old := s.root
+		s.root = s.inner(old).children[0].id
+		s.height--
+		s.free(old)
 	}
-	if it.leaf, it.i = k.leaf, 0; back {
-		it.i = it.leaf.n - 1
-	}
-	return true
 }

@@ -6,11 +6,10 @@ import (
 	"github.com/sextantdb/sextant/store/internal/pool"
 )
 
-// A cursor of Walk is one of these bases plus a chunk number, a tag or a rank.
+// A cursor of Walk is the ID of a node, or walkIndex plus a hash.
 const (
-	walkLog = iota << 32
-	walkTable
-	walkTree
+	walkIndex = 1 << 32
+	walkEnd   = 2 << 32
 )
 
 // Owner implements pool.Collection.
@@ -18,64 +17,40 @@ func (s *Set) Owner() *pool.Owner { return &s.owner }
 
 // Walk implements pool.Collection.
 func (s *Set) Walk(cursor uint64, v *pool.Visitor) uint64 {
-	for ; cursor < walkLog+uint64(len(s.chunks)); cursor++ {
-		if v.Spent() {
-			return cursor
-		}
-		if c := &s.chunks[cursor]; c.data != nil {
-			if data := v.VisitBytes(c.data); data != nil {
-				c.data = data
+	for ; cursor/pageNodes < uint64(len(s.nodes.pages)); cursor = (cursor/pageNodes + 1) * pageNodes {
+		nodes := s.nodes.pages[cursor/pageNodes].nodes
+		for i := int(cursor % pageNodes); i < len(nodes); i++ {
+			id := cursor/pageNodes*pageNodes + uint64(i)
+			if v.Spent() {
+				return id
+			}
+			if nodes[i].block == nil {
+				continue
+			}
+			if b := v.Visit(nodes[i].block); b != nil {
+				s.nodes.edit(uint32(id)).block = b
 			}
 		}
 	}
-	for cursor = max(cursor, walkTable); cursor < walkTree; {
+	for cursor = max(cursor, walkIndex); cursor < walkEnd; {
 		if v.Spent() {
 			return cursor
 		}
-		tag := uint32(cursor)
-		g := s.segmentOf(tag)
-		cursor = cursor | (1<<(32-g.depth) - 1) + 1
+		g := s.segmentOf(uint32(cursor))
+		cursor = walkIndex + g.end()
 		if b := v.Visit(&g.block); b != nil {
-			s.enter(pool.As[segment](b), tag)
+			s.install(pool.As[segment](b))
 		}
-	}
-	for rank := int(cursor - walkTree); rank < s.n; {
-		if v.Spent() {
-			return walkTree + uint64(rank)
-		}
-		k, end := s.leafAt(rank, false)
-		if b := v.Visit(&k.leaf.block); b != nil {
-			k, _ = s.leafAt(rank, true)
-			k.leaf = pool.As[leaf](b)
-		}
-		rank = end
 	}
 	return 0
-}
-
-// leafAt finds the leaf that holds a rank, and the first rank after it, without reading any leaf. With own, the inner nodes
-// on the path are made writable.
-func (s *Set) leafAt(rank int, own bool) (k *kid, end int) {
-	for k = &s.root; k.inner != nil; {
-		if own {
-			s.own(k)
-		}
-		i := 0
-		for ; end+int(k.inner.kids[i].n) <= rank; i++ {
-			end += int(k.inner.kids[i].n)
-		}
-		k = &k.inner.kids[i]
-	}
-	return k, end + int(k.n)
 }
 
 // Repack returns a replacement for s whose parts on the Go heap are newly allocated. REQUIRES: its Owner is movable.
 func (s *Set) Repack() *Set {
 	c := *s
-	c.dir, c.chunks, c.free = slices.Clone(s.dir), slices.Clone(s.chunks), slices.Clone(s.free)
-	if s.root.inner != nil {
-		root := *s.root.inner
-		c.root.inner = &root
+	c.nodes, c.dir = s.nodes.clone(), slices.Clone(s.dir)
+	for number := range c.nodes.pages {
+		c.nodes.ownPage(uint32(number))
 	}
 	return &c
 }
