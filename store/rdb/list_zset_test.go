@@ -83,6 +83,14 @@ func TestOldListsAndSortedSets(t *testing.T) {
 	}
 }
 
+// The loader of a large set finds a repeated member only when it completes a leaf, which here is at the end.
+func TestLargeSortedSetWithARepeatedMemberIsRefused(t *testing.T) {
+	small := value.DefaultLimits()
+	small.ZSetEntries = 2
+	_, err := ParsePayload(footed(TypeZSet, "\x03\x01a\x013\x01b\x012\x01a\x011"), ReaderOptions{Limits: small})
+	require.ErrorIs(t, err, ErrPayloadData)
+}
+
 func TestListsAndSortedSetsThatAreRefused(t *testing.T) {
 	zl := func(elements ...string) string { return asString(makeZiplist(elements...)) }
 	pack := func(elements ...string) string {

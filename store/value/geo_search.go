@@ -18,16 +18,24 @@ func (s *GeoShape) Search(z *SortedSet, fn func(member []byte, score, metres flo
 		return
 	}
 	var it sorted.Iter
+	lats, lons := box.cellBounds()
 	for _, r := range ranges {
 		from := z.large.s.CountBelow(r.Min)
 		if from == z.Len() {
 			continue
 		}
 		it.Seek(z.large.s, from)
-		for more := true; more && it.Score() < r.Max; more = it.Step(false) {
-			if p := GeoPointOf(it.Score()); box.contains(p) {
+		for more := true; more; more = it.Step(false) {
+			score := it.Score()
+			if score >= r.Max {
+				break
+			}
+			if bits := uint64(int64(score)); !lats.contain(bits) || !lons.contain(bits>>1) {
+				continue
+			}
+			if p := GeoPointOf(score); box.contains(p) {
 				if metres, within := s.Distance(p); within {
-					if !fn(it.Member(), it.Score(), metres) {
+					if !fn(it.Member(), score, metres) {
 						return
 					}
 				}
@@ -82,6 +90,26 @@ type geoBox struct {
 func (b *geoBox) contains(p GeoPoint) bool {
 	dLon := math.Abs(p.Lon - b.center.Lon)
 	return math.Abs(p.Lat-b.center.Lat) <= b.dLat && (dLon <= b.dLon || 360-dLon <= b.dLon)
+}
+
+// geoBounds is a range of the smallest cells along one coordinate, in the even bits of a score. It rules out most points
+// without decoding them.
+type geoBounds struct{ lowest, highest uint64 }
+
+func (b geoBounds) contain(bits uint64) bool {
+	return bits&0x5555555555555555-b.lowest <= b.highest-b.lowest
+}
+
+// cellBounds returns bounds that include all of the box. A coordinate in which the box reaches the edge of the map is unbounded.
+func (b *geoBox) cellBounds() (lats, lons geoBounds) {
+	bounds := func(center, distance, most float64) geoBounds {
+		if !(math.Abs(center)+distance < most) {
+			return geoBounds{0, math.MaxUint64}
+		}
+		cell := func(at float64) uint64 { return spread(uint32((at + most) / (most + most) * (1 << geoSteps))) }
+		return geoBounds{cell(center - distance), cell(center + distance)}
+	}
+	return bounds(b.center.Lat, b.dLat, GeoLatMax), bounds(b.center.Lon, b.dLon, GeoLonMax)
 }
 
 func (s *GeoShape) boundingBox() geoBox {

@@ -32,7 +32,7 @@ func (z *LargeZSet) Warm(calls []Foreseen) {
 			members[i] = calls[i][0]
 		}
 	}
-	z.s.Warm(members[:n])
+	z.s.Warm(members[:n], n > 0 && calls[0][1] != nil)
 }
 
 // SortedSet is a sorted set in either form: a listpack of members, each followed by its
@@ -184,41 +184,88 @@ func (z *SortedSet) PutAt(p ZSetPlace, member []byte, score float64, l *Limits) 
 		z.large.s.Put(member, score)
 		return
 	}
-	from := packCursor{at: z.pack.First()}
-	if p.Found {
-		if p.Score == score {
-			return
-		}
-		z.pack = z.pack.Delete(p.cursor.at, 2)
-		if p.Score < score {
-			from = p.cursor
-		}
+	if !p.Found {
+		z.insert(member, score)
+	} else if p.Score != score {
+		z.rescore(p, member, score)
 	}
-	z.insert(from, member, score)
 }
 
-// searchPack returns the first place of a listpack, from the given one on, that does not sort before score and member. A binary
-// search still passes the elements, but parses few scores. It starts with short steps, because many ranges are short.
+// rescore replaces the score of a member of the listpack, and moves the pair to its new place.
+func (z *SortedSet) rescore(p ZSetPlace, member []byte, score float64) {
+	at := z.pack.Next(p.cursor.at)
+	if n, ok := packInt(score); ok {
+		z.pack = z.pack.ReplaceInt(at, n)
+	} else {
+		var text [32]byte
+		z.pack = z.pack.Replace(at, appendScore(text[:0], score))
+	}
+	end := z.pack.Next(at)
+	var to packCursor
+	if score < p.Score {
+		to = z.searchPackBack(p.cursor, score, member)
+	} else {
+		to = z.searchPack(packCursor{p.cursor.rank + 1, end}, score, member)
+	}
+	z.pack.Move(p.cursor.at, end, to.at)
+}
+
+// packStride is how many members a search of a listpack passes between two comparisons. Passing an element is much cheaper than
+// parsing a score, but a binary search would pass all elements. The first step is 1, because many ranges and moves are short.
+const packStride = 8
+
+// searchPack returns the first place of a listpack, from the given one on, that does not sort before score and member.
 func (z *SortedSet) searchPack(from packCursor, score float64, member []byte) packCursor {
-	var tmp [20]byte
-	before, at := from.rank, from.at
-	for n, step := z.pack.Len()/2-before, 0; n > 0; step = min(8*step+7, n) {
-		half := min(n/2, step)
-		middle := z.pack.Skip(at, 2*half)
-		next := z.pack.Next(middle)
-		if s := z.scoreAt(next); s < score || s == score && bytes.Compare(z.pack.Get(middle).Bytes(tmp[:]), member) < 0 {
-			at, before, n = z.pack.Next(next), before+half+1, n-half-1
+	for step, n := 1, z.Len(); from.rank < n; step = packStride {
+		step = min(step, n-from.rank)
+		next, before := z.sortsBefore(z.pack.Skip(from.at, 2*(step-1)), score, member)
+		if !before {
+			return z.bisectPack(from, step-1, score, member)
+		}
+		from = packCursor{from.rank + step, next}
+	}
+	return from
+}
+
+// searchPackBack is searchPack for a result that is not after the given place.
+func (z *SortedSet) searchPackBack(to packCursor, score float64, member []byte) packCursor {
+	for step := 1; to.rank > 0; step = packStride {
+		step = min(step, to.rank)
+		to = packCursor{to.rank - step, z.pack.SkipBack(to.at, 2*step)}
+		if next, before := z.sortsBefore(to.at, score, member); before {
+			return z.bisectPack(packCursor{to.rank + 1, next}, step-1, score, member)
+		}
+	}
+	return to
+}
+
+// bisectPack is searchPack among the next n members.
+func (z *SortedSet) bisectPack(from packCursor, n int, score float64, member []byte) packCursor {
+	for n > 0 {
+		half := n / 2
+		if next, before := z.sortsBefore(z.pack.Skip(from.at, 2*half), score, member); before {
+			from, n = packCursor{from.rank + half + 1, next}, n-half-1
 		} else {
 			n = half
 		}
 	}
-	return packCursor{before, at}
+	return from
 }
 
-// insert puts a new member into the listpack at its place, which is not before from.
-func (z *SortedSet) insert(from packCursor, member []byte, score float64) {
-	at := z.searchPack(from, score, member).at
-	if n := int64(score); score >= -maxPackInt && score <= maxPackInt && float64(n) == score {
+// sortsBefore compares the member at a position of the listpack with another. next is the position of the member after it.
+func (z *SortedSet) sortsBefore(at int, score float64, member []byte) (next int, before bool) {
+	scoreAt := z.pack.Next(at)
+	if s := z.scoreAt(scoreAt); s != score {
+		return z.pack.Next(scoreAt), s < score
+	}
+	var tmp [20]byte
+	return z.pack.Next(scoreAt), bytes.Compare(z.pack.Get(at).Bytes(tmp[:]), member) < 0
+}
+
+// insert puts a new member into the listpack. It searches from the end, because scores are often times.
+func (z *SortedSet) insert(member []byte, score float64) {
+	at := z.searchPackBack(packCursor{z.Len(), z.pack.End()}, score, member).at
+	if n, ok := packInt(score); ok {
 		z.pack = z.pack.InsertInt(at, n)
 	} else {
 		var text [32]byte
@@ -229,6 +276,12 @@ func (z *SortedSet) insert(from packCursor, member []byte, score float64) {
 
 // maxPackInt bounds the scores that are kept as integers: Redis' bound, ±LLONG_MAX/2.
 const maxPackInt = float64(math.MaxInt64 / 2)
+
+// packInt returns the integer as which a listpack stores a score, if there is one.
+func packInt(score float64) (n int64, ok bool) {
+	n = int64(score)
+	return n, score >= -maxPackInt && score <= maxPackInt && float64(n) == score
+}
 
 func appendScore(dst []byte, f float64) []byte {
 	switch {
@@ -256,7 +309,7 @@ func (z *SortedSet) Grow() {
 // appendPair is insert for a member that comes last.
 func (z *SortedSet) appendPair(member []byte, score float64) {
 	z.pack = z.pack.Append(member)
-	if n := int64(score); score >= -maxPackInt && score <= maxPackInt && float64(n) == score {
+	if n, ok := packInt(score); ok {
 		z.pack = z.pack.AppendInt(n)
 		return
 	}

@@ -190,7 +190,7 @@ func TestSortedSetPlaceHoldsForACopy(t *testing.T) {
 				z = value.ZSetOf(append([]byte(nil), z.Payload()...), nil)
 			}
 			if place.Found && r.IntN(4) == 0 {
-				z.RemoveAt(place, member)
+				z.RemoveAt(place)
 				want.Remove(member)
 			} else {
 				z.PutAt(place, member, score, &l)

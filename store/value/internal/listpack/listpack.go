@@ -282,6 +282,9 @@ func (p Pack) longString(at int) (head, size int) {
 	return 5, int(binary.LittleEndian.Uint32(p[at+1:]))
 }
 
+// SkipBack returns the position n elements before at, or -1 if there are fewer.
+func (p Pack) SkipBack(at, n int) int { return p.back(at, n) }
+
 // back returns the position n elements before at, or -1 if there are fewer.
 func (p Pack) back(at, n int) int {
 	for ; n > 0; n-- {

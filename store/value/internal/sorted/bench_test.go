@@ -23,6 +23,11 @@ func BenchmarkSet(b *testing.B) {
 	for i := range n {
 		s.Put(member(i), float64(i*7919%100003)/7)
 	}
+	small := [2]*Set{New(), New()}
+	for i := range 2000 {
+		small[0].Put(member(i), float64(i))
+		small[1].Put(member(2*i), float64(i))
+	}
 	var it Iter
 	for _, c := range []struct {
 		name string
@@ -41,6 +46,9 @@ func BenchmarkSet(b *testing.B) {
 				it.Step(false)
 			}
 		}},
+		{"scan 100", func(i int) { s.Scan(uint64(i)<<14, 100, func([]byte, float64) {}) }},
+		{"find in 2000", func(i int) { small[0].Find(member(i % 4000)) }},
+		{"common of 2000", func(int) { small[0].EachCommon(small[1], func([]byte) bool { return true }) }},
 		{"increment", func(i int) {
 			place, score := s.Find(member(i))
 			s.PutAt(place, member(i), score+1.5)

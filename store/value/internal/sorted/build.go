@@ -174,7 +174,7 @@ func (l *Loader) flush() {
 // hasDuplicate reports whether two members with hash h are equal.
 func (s *Set) hasDuplicate(h uint32) (found bool) {
 	seen := map[string]bool{}
-	s.Scan(uint64(h), 0, func(member []byte, _ float64) {
+	s.Scan(uint64(h), 1, func(member []byte, _ float64) {
 		found = found || seen[string(member)]
 		seen[string(member)] = true
 	})

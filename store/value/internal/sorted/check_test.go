@@ -31,7 +31,9 @@ func (m model) sorted() (all []pair) {
 	for member, score := range m {
 		all = append(all, pair{member, math.Float64bits(score)})
 	}
-	slices.SortFunc(all, func(a, b pair) int { return cmp.Or(cmp.Compare(a.score(), b.score()), strings.Compare(a.member, b.member)) })
+	slices.SortFunc(all, func(a, b pair) int {
+		return cmp.Or(cmp.Compare(a.score(), b.score()), strings.Compare(a.member, b.member))
+	})
 	return all
 }
 

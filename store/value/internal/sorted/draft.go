@@ -111,7 +111,7 @@ func (s *Set) encodeLeaf(d *draft, rows []draftRow, size func(used int) int) *le
 	header.block = l.block
 	*l = header
 	b, end, scores := l.body(), l.recordsEnd(), l.scores()
-	copy(b[end:], prefix)
+	copy(l.prefix(), prefix)
 	for row, r := range rows {
 		record := d.record(r)
 		if r.length != longMark {

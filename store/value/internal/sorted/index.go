@@ -68,8 +68,10 @@ func (g *segment) entry(i int) entry {
 }
 
 func (g *segment) appendEntries(to []entry) []entry {
+	c, shift := g.column(), g.leafBits()
 	for i := range int(g.n) {
-		to = append(to, g.entry(i))
+		v := c.get(i)
+		to = append(to, newEntry(g.first+uint32(v>>shift), uint32(v&(1<<shift-1))))
 	}
 	return to
 }
@@ -243,7 +245,8 @@ func (s *Set) prefetchEntries(hashes []uint32) {
 	for _, h := range hashes {
 		g := s.segmentOf(h)
 		at := uintptr(g.column().start) + uintptr(g.estimate(h)*int(g.width))
-		arena.Prefetch(at - cacheLine/2)
-		arena.Prefetch(at + cacheLine/2)
+		arena.Prefetch(at)
+		arena.Prefetch(at - cacheLine)
+		arena.Prefetch(at + cacheLine)
 	}
 }

@@ -1,11 +1,10 @@
 package sorted
 
-import "sync"
+// shortRecord is the length up to which a record is copied without a call.
+const shortRecord = 16
 
 // memberBuffer is room for a member that has to be joined with the prefix of its leaf.
-type memberBuffer [inlineMax]byte
-
-var memberBuffers = sync.Pool{New: func() any { return new(memberBuffer) }}
+type memberBuffer [inlineMax + shortRecord]byte
 
 // Iter visits the members in order, in either direction. It is valid until the Set changes.
 type Iter struct {
@@ -32,7 +31,7 @@ func (it *Iter) enter(id uint32) {
 	l := it.set.leaf(id)
 	it.leaf, it.id, it.scores, it.lengths, it.body = l, id, l.scores(), l.lengths(), l.body()
 	it.known, it.end = 0, l.recordsEnd()
-	copy(it.member[:], it.body[it.end:])
+	copy(it.member[:], l.prefix())
 }
 
 // Member returns the current member. It is valid until the next Step.
@@ -48,14 +47,19 @@ func (it *Iter) Member() []byte {
 		it.end = it.leaf.recordEnd(it.row)
 	}
 	it.known = it.row
-	record := it.body[it.end-recordSize(length) : it.end : it.end]
+	rest, prefixLen := it.body[it.end-recordSize(length):], int(it.leaf.prefixLen)
 	switch {
 	case length == longMark:
-		return it.set.longMember(record)
-	case it.leaf.prefixLen == 0:
-		return record
+		return it.set.longMember(rest)
+	case prefixLen == 0:
+		return rest[:length:length]
+	case length <= shortRecord && len(rest) >= shortRecord:
+		word := [shortRecord]byte(rest)
+		*(*[shortRecord]byte)(it.member[prefixLen:]) = word
+	default:
+		copy(it.member[prefixLen:], rest[:length])
 	}
-	return append(it.member[:it.leaf.prefixLen], record...)
+	return it.member[:prefixLen+int(length)]
 }
 
 // Score returns the current member's score.
@@ -65,7 +69,10 @@ func (it *Iter) Score() float64 {
 
 // Step moves to the next or the previous member. If there is none, it reports false and the iterator becomes invalid.
 func (it *Iter) Step(back bool) bool {
-	it.row += 1 | mask(back)
+	it.row++
+	if back {
+		it.row -= 2
+	}
 	return uint(it.row) < uint(len(it.lengths)) || it.stepLeaf()
 }
 
@@ -77,95 +84,4 @@ func (it *Iter) stepLeaf() bool {
 		it.row = (len(it.lengths) - 1) & mask(back)
 	}
 	return ok
-}
-
-// eachOfEntry visits the members that the entry at position i of g stands for, until fn returns false. If several entries
-// are equal, the first stands for all their members.
-func (s *Set) eachOfEntry(g *segment, i int, room *memberBuffer, fn func(member []byte, score float64) bool) bool {
-	e := g.entry(i)
-	for j := i - 1; j >= 0 && g.entry(j).hash() == e.hash(); j-- {
-		if g.entry(j) == e {
-			return true
-		}
-	}
-	l := s.leaf(e.leaf())
-	first := l.nextTagged(0, e.hash())
-	for row, next := first, 0; row >= 0; row = next {
-		next = l.nextTagged(row+1, e.hash())
-		member := l.record(row)
-		if l.isLong(row) {
-			member = s.longMember(member)
-		} else if l.prefixLen > 0 {
-			member = append(append(room[:0], l.prefix()...), member...)
-		}
-		matches := row == first && next < 0 || hash(member) == e.hash()
-		if matches && !fn(member, l.score(row)) {
-			return false
-		}
-	}
-	return true
-}
-
-// Scan visits at least count members, if there are as many, in the order of their hashes. It starts at a cursor and returns the
-// next one, or 0 at the end. A member that is in the set from the first call (cursor 0) to the last is visited exactly once.
-func (s *Set) Scan(cursor uint64, count int, fn func(member []byte, score float64)) uint64 {
-	room := memberBuffers.Get().(*memberBuffer)
-	defer memberBuffers.Put(room)
-	visit := func(member []byte, score float64) bool {
-		fn(member, score)
-		return true
-	}
-	for cursor < 1<<32 {
-		g := s.segmentOf(uint32(cursor))
-		first := g.search(uint32(cursor))
-		for i := first; i < int(g.n); i++ {
-			h := uint64(g.entry(i).hash())
-			if count <= 0 && h > cursor {
-				return h
-			}
-			s.eachOfEntry(g, i, room, visit)
-			cursor = h
-			count--
-		}
-		cursor = g.end()
-	}
-	return 0
-}
-
-// EachCommon visits the members that other also has, in no particular order, until fn returns false. All sets use one hash
-// function, so it reads a member only if the index of other has its hash.
-func (s *Set) EachCommon(other *Set, fn func(member []byte) bool) {
-	room := memberBuffers.Get().(*memberBuffer)
-	defer memberBuffers.Put(room)
-	var (
-		theirs *segment
-		at     int
-		h      uint32
-	)
-	hasHash := func(i int) bool { return i < int(theirs.n) && theirs.entry(i).hash() == h }
-	visit := func(member []byte, _ float64) bool {
-		for i := at; hasHash(i); i++ {
-			if other.findRow(other.leaf(theirs.entry(i).leaf()), h, member) >= 0 {
-				return fn(member)
-			}
-		}
-		return true
-	}
-	for next := uint64(0); next < 1<<32; {
-		g := s.segmentOf(uint32(next))
-		for i := range int(g.n) {
-			h = g.entry(i).hash()
-			if theirs == nil || uint64(h) >= theirs.end() || other.n > 4*s.n {
-				theirs = other.segmentOf(h)
-				at = theirs.search(h)
-			}
-			for at < int(theirs.n) && theirs.entry(at).hash() < h {
-				at++
-			}
-			if hasHash(at) && !s.eachOfEntry(g, i, room, visit) {
-				return
-			}
-		}
-		next = g.end()
-	}
 }

@@ -19,17 +19,21 @@ const (
 	longMark        = inlineMax + 1
 	longRecordBytes = 8
 
+	// lookupBytes usually covers the header, the prefix, the tags and the lengths, and searchBytes also the scores.
+	lookupBytes = 3 * cacheLine
+	searchBytes = 9 * cacheLine
+
 	leafHeaderBytes = int(unsafe.Sizeof(leaf{}) - unsafe.Sizeof(pool.Block{}))
 )
 
 // leaf holds members in order, one in each row. In its block, these parts follow the header:
 //
+//	prefix   what all members that are not long begin with
 //	tags     n bytes: the low byte of each member's hash
 //	lengths  n bytes: the length of each record, or longMark
 //	scores   n*width bytes: (scoreKey - base) >> shift
 //	free     at least wordPadding bytes
 //	records  the members without the prefix, the last row first
-//	prefix   what all members that are not long begin with
 type leaf struct {
 	block       pool.Block
 	base        uint64
@@ -98,22 +102,23 @@ func (s *Set) newLeaf(size int) *leaf {
 // resizeLeaf moves a leaf to a block of at least size bytes.
 func (s *Set) resizeLeaf(id uint32, size int) *leaf {
 	from, to := s.leaf(id), s.newLeaf(size)
-	copy(to.block.Bytes(), from.block.Bytes()[:leafHeaderBytes+from.columnBytes()])
-	tail := int(from.recordBytes) + int(from.prefixLen)
-	copy(to.block.Bytes()[to.block.Len()-tail:], from.block.Bytes()[from.block.Len()-tail:])
+	records := int(from.recordBytes)
+	copy(to.block.Bytes(), from.block.Bytes()[:from.usedBytes()-wordPadding-records])
+	copy(to.block.Bytes()[to.block.Len()-records:], from.block.Bytes()[from.block.Len()-records:])
 	s.replace(id, &to.block)
 	return to
 }
 
+// at returns the address of an offset in the body, which is all that follows the prefix.
 func (l *leaf) at(offset int) unsafe.Pointer {
-	return unsafe.Add(unsafe.Pointer(l), int(unsafe.Sizeof(*l))+offset)
+	return unsafe.Add(unsafe.Pointer(l), int(unsafe.Sizeof(*l))+int(l.prefixLen)+offset)
 }
 
-func (l *leaf) body() []byte    { return unsafe.Slice((*byte)(l.at(0)), l.block.Len()-leafHeaderBytes) }
+func (l *leaf) body() []byte    { return unsafe.Slice((*byte)(l.at(0)), l.recordsEnd()) }
 func (l *leaf) tags() []byte    { return unsafe.Slice((*byte)(l.at(0)), l.n) }
 func (l *leaf) lengths() []byte { return unsafe.Slice((*byte)(l.at(int(l.n))), l.n) }
 func (l *leaf) scores() column  { return newColumn(l.at(2*int(l.n)), l.width) }
-func (l *leaf) prefix() []byte  { return l.body()[l.recordsEnd():] }
+func (l *leaf) prefix() []byte  { return unsafe.Slice((*byte)(l.at(-int(l.prefixLen))), l.prefixLen) }
 
 func (l *leaf) recordsEnd() int  { return l.block.Len() - leafHeaderBytes - int(l.prefixLen) }
 func (l *leaf) columnBytes() int { return int(l.n) * (2 + int(l.width)) }
@@ -125,6 +130,9 @@ func (l *leaf) usedBytes() int {
 
 // textBytes is the size that the records would have without a prefix.
 func (l *leaf) textBytes() int { return int(l.recordBytes) + int(l.n-l.longRows)*int(l.prefixLen) }
+
+// prefetch asks for the first bytes of the leaf at once, because a search would miss the cache for one line after another.
+func (l *leaf) prefetch(size int) { prefetch(unsafe.Pointer(l), size) }
 
 func (l *leaf) isLong(row int) bool { return l.lengths()[row] == longMark }
 

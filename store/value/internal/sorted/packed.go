@@ -5,6 +5,7 @@ import (
 	"math"
 	"unsafe"
 
+	"github.com/sextantdb/sextant/store/arena"
 	"github.com/sextantdb/sextant/store/internal/pool"
 )
 
@@ -66,6 +67,12 @@ func mask(b bool) (m int) {
 		m = 1
 	}
 	return -m
+}
+
+func prefetch(p unsafe.Pointer, size int) {
+	for at := uintptr(p) &^ (cacheLine - 1); at < uintptr(p)+uintptr(size); at += cacheLine {
+		arena.Prefetch(at)
+	}
 }
 
 // withSpare is the size to allocate for used bytes that are likely to grow.

@@ -20,7 +20,6 @@ import (
 	"slices"
 	"unsafe"
 
-	"github.com/sextantdb/sextant/store/arena"
 	"github.com/sextantdb/sextant/store/internal/pool"
 )
 
@@ -120,6 +119,7 @@ func (s *Set) rescore(p Place, it *item) {
 	if it.isLong() {
 		it.long = longID(l.record(row))
 	}
+	l.prefetch(searchBytes)
 	staysInLeaf := l.score(0) < it.score && it.score < l.score(int(l.n)-1) && l.canEncode(it.score)
 	if staysInLeaf {
 		to := s.position(l, it.score, it.member)
@@ -163,27 +163,45 @@ func (s *Set) RemoveRange(from, to int) {
 	}
 }
 
-// Warm prefetches the memory that finding some members, at most 64, will need; see value.Warmer.
-func (s *Set) Warm(members [][]byte) {
-	var room [64]uint32
-	hashes := room[:len(members)]
+// cachedMembers is the size up to which a set stays in the processor's cache while several commands in a row use it.
+const cachedMembers = 4 << 10
+
+// Warm prefetches the memory that finding some members, at most 64, will need; see value.Warmer. With rescoring, it includes
+// what a change of their scores will need. Each step prefetches for all members, so that their cache misses overlap.
+func (s *Set) Warm(members [][]byte, rescoring bool) {
+	if s.n <= cachedMembers {
+		return
+	}
+	var hashRoom [64]uint32
+	hashes := hashRoom[:len(members)]
 	for i, m := range members {
 		hashes[i] = hash(m)
 	}
 	s.prefetchEntries(hashes)
-	leaves := room[:0]
+	entries := make([]entry, 0, len(hashRoom))
 	for _, h := range hashes {
 		g := s.segmentOf(h)
 		if i := g.search(h); i < int(g.n) && g.entry(i).hash() == h {
-			id := g.entry(i).leaf()
-			leaves = append(leaves, id)
-			arena.Prefetch(uintptr(unsafe.Pointer(s.nodes.get(id))))
+			entries = append(entries, g.entry(i))
 		}
 	}
-	for _, id := range leaves {
-		at := uintptr(unsafe.Pointer(s.leaf(id)))
-		for line := range uintptr(4) { // the header, the tags and the lengths
-			arena.Prefetch(at + line*cacheLine)
+	s.prefetchRows(entries, rescoring)
+}
+
+// prefetchRows prefetches the members and scores of some entries, and optionally all other scores of their leaves.
+func (s *Set) prefetchRows(entries []entry, allScores bool) {
+	for _, e := range entries {
+		s.leaf(e.leaf()).prefetch(lookupBytes)
+	}
+	for _, e := range entries {
+		l := s.leaf(e.leaf())
+		row := l.nextTagged(0, e.hash())
+		end, size := l.recordEnd(row), recordSize(l.lengths()[row])
+		prefetch(l.at(end-size), size)
+		if scores := l.scores(); allScores {
+			prefetch(scores.start, int(l.n)*scores.width)
+		} else {
+			prefetch(unsafe.Add(scores.start, row*scores.width), wordPadding)
 		}
 	}
 }

@@ -151,6 +151,9 @@ func TestTallTreeGrowsAndShrinks(t *testing.T) {
 	w.edit(t, s, m, 30_000, 100)
 	require.EqualValues(t, 3, s.height)
 	check(t, s, m)
+	for i := range 500 { // Warm changes nothing, so this only checks its bounds
+		s.Warm([][]byte{[]byte(w.member(i)), []byte("missing")}, i%2 == 0)
+	}
 	full := s.Bytes()
 	w.edit(t, s, m, 90_000, 0)
 	check(t, s, m)
@@ -265,7 +268,7 @@ func TestEachCommon(t *testing.T) {
 	for seed := range 2 * len(memberKinds) {
 		w, a, b, am, bm := newWorkload(seed, 3000), New(), New(), model{}, model{}
 		w.edit(t, a, am, 3000, 70)
-		w.edit(t, b, bm, []int{100, 3000}[seed/len(memberKinds)], 70)
+		w.edit(t, b, bm, []int{30, 3000}[seed/len(memberKinds)], 70)
 		var want []string
 		for member := range am {
 			if _, ok := bm[member]; ok {

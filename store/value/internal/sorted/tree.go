@@ -67,7 +67,9 @@ func (s *Set) CountBelow(score float64) (rank int) {
 		slot := s.childFor(in, level, score, nil)
 		id, rank = in.children[slot].id, rank+countMembers(in.children[:slot])
 	}
-	return rank + s.position(s.leaf(id), score, nil)
+	l := s.leaf(id)
+	l.prefetch(searchBytes)
+	return rank + s.position(l, score, nil)
 }
 
 // CountBefore returns the number of members that are less than member, or also equal to it. It ignores the scores, so the
@@ -150,6 +152,7 @@ func (s *Set) insert(it *item) (id uint32) {
 		id = c.id
 	}
 	l := s.leaf(id)
+	l.prefetch(searchBytes)
 	row := s.position(l, it.score, it.member)
 	if l.n < leafMax && l.textBytes() < leafTextMax {
 		s.insertRow(id, row, it)
