@@ -13,9 +13,13 @@ type compaction struct {
 	cursor    uint64
 }
 
+// recoverablePerBlock is how many bytes a walk must recover for each block that it visits.
+const recoverablePerBlock = 32
+
 // worthCompacting reports whether the recoverable bytes justify a walk over all pooled blocks.
-func worthCompacting(recoverable, used int64) bool {
-	return arena.Checked || recoverable > max(1<<20, used/48)
+func (s *Store) worthCompacting() bool {
+	recoverable := s.pool.Recoverable()
+	return arena.Checked || recoverable > 1<<20 && recoverable > min(s.UsedBytes()/48, s.pool.Stats().Blocks*recoverablePerBlock)
 }
 
 // Fragmented reports whether Defrag has fallen behind in the stripes held or in the pool, so that holes in slabs take a
@@ -36,7 +40,7 @@ func (s *Store) PoolStats() arena.Stats { return s.pool.Stats() }
 func (s *Store) compactPooled(st *stripe, budget int) (moved int, more bool) {
 	c, v := &st.compaction, &st.visitor
 	if !c.running {
-		if len(st.objects)+len(st.values.blocks) == 0 || !c.requested && !worthCompacting(s.pool.Recoverable(), s.UsedBytes()) {
+		if len(st.objects)+len(st.values.blocks) == 0 || !c.requested && !s.worthCompacting() {
 			return 0, false
 		}
 		*c = compaction{running: true, handle: -1}

@@ -13,7 +13,7 @@ func (s *Store) DefragDue(stripe int) bool { return s.stripes[stripe].defragDue.
 // ReviewPool marks every stripe for Defrag if freed blocks have left the shared pool worth compacting. Moving a block frees one,
 // so the passes continue until one moves nothing. It needs no Txn.
 func (s *Store) ReviewPool() {
-	if s.pool.TakeFreed() && worthCompacting(s.pool.Recoverable(), s.UsedBytes()) {
+	if s.pool.TakeFreed() && s.worthCompacting() {
 		for i := range s.stripes {
 			s.stripes[i].markDefragDue()
 		}

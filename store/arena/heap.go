@@ -46,12 +46,15 @@ func (c *class) fullest() *slab {
 	return nil
 }
 
-// excess is the number of free blocks of class number ci beyond those that are tolerated: a slab's worth, or 1/32 of the
+// excess is the number of free blocks of class number ci beyond those that are tolerated: a slab's worth, or a share of the
 // blocks in use.
 func (c *class) excess(ci int) int64 {
 	per := int64(slabBlocks[ci])
-	return int64(c.slabs)*per - int64(c.live) - max(per+per/8, int64(c.live)/32)
+	return int64(c.slabs)*per - int64(c.live) - max(per+per/8, int64(c.live)/liveBlocksPerHole[slabKind[ci]])
 }
+
+// liveBlocksPerHole is that share, by kind of slab. It is lower for large blocks, because one move recovers more memory.
+var liveBlocksPerHole = [len(slabSizes)]int64{32, 32, 128}
 
 // Recoverable is about how many bytes compaction can return to the arena.
 func (h *Heap) Recoverable() (n int64) {
