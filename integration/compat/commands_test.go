@@ -39,6 +39,8 @@ var described = map[string]string{
 	"client|kill docs tokens": "7.2 lists YES and NO; MAXAGE of 7.4; the filters of Valkey 9",
 	"client|list docs tokens": "the filters of Valkey 9",
 	"hscan docs tokens":       "NOVALUES of 7.4", "zscan docs tokens": "NOSCORES of Valkey 8.1", "set docs tokens": "IFEQ of Valkey 8.1",
+	"zrange docs tokens": "XX, of Valkey 9.2", "zrangebyscore docs tokens": "the same", "zrangebylex docs tokens": "the same",
+	"zrevrange docs tokens": "the same", "zrevrangebyscore docs tokens": "the same", "zrevrangebylex docs tokens": "the same",
 	"geosearch docs tokens": "BYPOLYGON, of Valkey 9", "geosearchstore docs tokens": "the same",
 	"xadd docs tokens": "KEEPREF and its like, of 8.2", "xtrim docs tokens": "the same", "xreadgroup docs tokens": "CLAIM, of 8.4",
 	"xread docs tokens":    "MAXCOUNT and MAXSIZE, of 8.10",

@@ -25,6 +25,10 @@ const (
 	rewrittenWrites = `RPUSH a 1 2 3 4
 		LMOVEM a b LEFT LEFT COUNT 3 BULK
 		BLMOVEM b b RIGHT RIGHT 0 EXACTLY 3 OBO
+		ZADD z 1 a 2 b 3 c 4 d
+		ZMOVE z y BYSCORE 2 3
+		BZMOVE z y MAX 0
+		ZMOVEMEMBER y z NX MEMBERS 1 b
 		HSET h old 1
 		HIMPORT PREPARE f x
 		HIMPORT SET h f 1

@@ -80,7 +80,7 @@ var generatedCells = map[string]selector{
 	"sharded":       with(dist.Sharded),
 	"by key":        split(dist.ConcatByKey, dist.ConcatByItem, dist.SumByKey, dist.SetByKey, dist.SetWithOptions, dist.ReadStreams),
 	"paths":         split(dist.SetPaths),
-	"checked":       split(dist.SetIfAbsent, dist.ReadGroup, dist.PopFirst, dist.MoveElement, dist.MoveElements, dist.MoveMember),
+	"checked":       split(dist.SetIfAbsent, dist.ReadGroup, dist.PopFirst, dist.MoveElement, dist.MoveElements, dist.MoveMember, dist.MoveScored, dist.MoveScoredMembers),
 	"copied":        split(dist.Copy),
 	"refused":       split(dist.Refuse),
 }

@@ -381,3 +381,12 @@ func TestNothingIsLostOrServedTwice(t *testing.T) {
 		}
 	}
 }
+
+func TestSortedSetMoveWakesTheClientsOfItsDestination(t *testing.T) {
+	r := newRig(t, nil, nil)
+	first, second := r.dial().waits(r, "BZMOVE a b MAX 0 COUNT 2"), r.dial().waits(r, "BZMOVE b c MIN 0")
+	r.dial().send("ZADD a 1 x 2 y 3 z", "ZCARD a", "ZCARD b", "ZCARD c").want(":3", ":1", ":1", ":1")
+	first.want("*2")
+	second.want("*1")
+	r.nobodyWaits()
+}

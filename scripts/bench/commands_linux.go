@@ -106,6 +106,8 @@ var families = []family{
 			"ZRANDMEMBER {t}a 5", "ZSCAN {t}a 0", "ZADD {t}a $s m$i", "ZINCRBY {t}a 1.5 m$i", "ZREM {t}a m$i; ZADD {t}a $i m$i",
 			"ZPOPMIN {t}a; ZADD {t}a $i x$s", "ZPOPMAX {t}a; ZADD {t}a $i x$s", "BZPOPMIN {t}a 1; ZADD {t}a $i x$s", "BZPOPMAX {t}a 1; ZADD {t}a $i x$s",
 			"ZMPOP 1 {t}a MIN; ZADD {t}a $i x$s", "BZMPOP 1 1 {t}a MAX; ZADD {t}a $i x$s", "ZREMRANGEBYRANK {t}a 0 0; ZADD {t}a $i x$s",
+			"ZMOVE {t}a {t}b MIN; ZMOVE {t}b {t}a MIN", "BZMOVE {t}a {t}b MAX 1; BZMOVE {t}b {t}a MAX 1",
+			"ZMOVEMEMBER {t}a {t}c MEMBERS 1 m$i; ZMOVEMEMBER {t}c {t}a MEMBERS 1 m$i",
 			"ZREMRANGEBYSCORE {t}b $i $i; ZADD {t}b $i x$i", "ZREMRANGEBYLEX {t}l [m$i [m$i; ZADD {t}l 0 m$i",
 		},
 		linear: append([]string{

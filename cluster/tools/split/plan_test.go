@@ -69,7 +69,7 @@ func TestEveryWriteHasAPlan(t *testing.T) {
 		}
 		kind := table.Plan(argv).Kind
 		switch c.Dist.Split {
-		case dist.PopFirst, dist.MoveElements, dist.SetWithOptions, dist.ReadGroup, dist.Refuse: // journaled as other commands
+		case dist.PopFirst, dist.MoveElements, dist.MoveScored, dist.MoveScoredMembers, dist.SetWithOptions, dist.ReadGroup, dist.Refuse: // journaled as other commands
 		case dist.Copy:
 			written, words := 0, make([][]byte, len(argv))
 			for i, word := range argv {

@@ -93,6 +93,10 @@ const (
 	MoveElements // "source destination from to [timeout] [option...]"
 	MoveMember   // "source destination member"
 
+	// The same for sorted sets.
+	MoveScored        // "source destination (end [timeout] | BYSCORE min max) [COUNT count]"
+	MoveScoredMembers // "source destination [condition] MEMBERS count member..."
+
 	// One call for each item.
 	ConcatByItem // "(key time value)...", with an array as the reply, in which items fail separately
 )

@@ -79,15 +79,9 @@ func (f family) add(c *command.Ctx, o addOptions, pairs [][]byte) {
 	l := f.Limits()
 	added, updated := int64(0), int64(0)
 	processed, result := false, 0.0
-	switch {
-	case ed.found:
-		if len(scores) > l.ZSetEntries && ed.z.Large() == nil {
-			ed.begin()
-			ed.z.Grow()
-		}
-	case !o.xx:
-		ed.create(len(scores), len(pairs[1]), l)
-	default:
+	if ed.found || !o.xx {
+		ed.expect(len(scores), len(pairs[1]), l)
+	} else {
 		scores = nil // no key, and none to be made
 	}
 	for i, score := range scores {

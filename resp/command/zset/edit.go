@@ -57,10 +57,17 @@ func (ed *edit) begin() {
 	ed.z = value.ZSetOf(ed.c.Scratch, nil)
 }
 
-// create is begin for a key that does not exist.
-func (ed *edit) create(n, memberLen int, l *value.Limits) {
-	ed.begun = true
-	ed.z = value.NewZSet(ed.c.Scratch, n, memberLen, l)
+// expect chooses the encoding for n members to come, of which the first has memberLen bytes. It begins a new set if the key
+// does not exist.
+func (ed *edit) expect(n, memberLen int, l *value.Limits) {
+	switch {
+	case !ed.found:
+		ed.begun = true
+		ed.z = value.NewZSet(ed.c.Scratch, n, memberLen, l)
+	case n > l.ZSetEntries && !ed.large:
+		ed.begin()
+		ed.z.Grow()
+	}
 }
 
 // end writes back what was changed. It reports whether the key is gone because no member is

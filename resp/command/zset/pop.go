@@ -62,11 +62,14 @@ func (ed *edit) pop(n int, highest, pairs bool) {
 	}
 	ed.begin()
 	ed.z.RemoveRange(from, to)
-	event := "zpopmin"
+	ed.finish(true, popEvent(highest))
+}
+
+func popEvent(highest bool) string {
 	if highest {
-		event = "zpopmax"
+		return "zpopmax"
 	}
-	ed.finish(true, event)
+	return "zpopmin"
 }
 
 // firstOf opens the first of keys that exists. found is false when none does; ok is false when

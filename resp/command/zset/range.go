@@ -115,6 +115,7 @@ type rangeCall struct {
 	bounds
 	reverse, withScores bool
 	limited             bool
+	nullIfMissing       bool // XX
 	offset, limit       int64
 }
 
@@ -127,6 +128,8 @@ func (r *rangeCall) parse(c *command.Ctx, at int, by rangeKind, reverse, store b
 		switch word := c.Argv[i]; {
 		case !store && command.Is(word, "WITHSCORES"):
 			r.withScores = true
+		case !store && command.Is(word, "XX"):
+			r.nullIfMissing = true
 		case command.Is(word, "LIMIT") && i+2 < len(c.Argv):
 			var ok bool
 			if r.offset, ok = c.Int(i + 1); !ok {
@@ -211,12 +214,15 @@ func answerRange(c *command.Ctx, by rangeKind, reverse bool) {
 	if !ok {
 		return
 	}
-	if !found {
+	switch {
+	case found:
+		start, n := r.selected(&z)
+		answerMembers(c, &z, start, n, r.reverse, r.withScores)
+	case r.nullIfMissing:
+		c.Out.NullArray()
+	default:
 		c.Out.Array(0)
-		return
 	}
-	start, n := r.selected(&z)
-	answerMembers(c, &z, start, n, r.reverse, r.withScores)
 }
 
 // answerMembers answers n members from a rank on.
@@ -275,6 +281,9 @@ func (f family) zrangestore(c *command.Ctx) {
 // copyRange returns a new set of n members of src from rank start on. room is memory for a payload.
 func copyRange(room []byte, src *value.SortedSet, start, n int, reverse bool, l *value.Limits) value.SortedSet {
 	dst := value.NewZSetBuilder(room, n, l)
+	if n == 0 {
+		return dst.Finish()
+	}
 	first := start
 	if reverse {
 		first -= n - 1

@@ -30,7 +30,14 @@ const (
 	// pairs is the reply with scores: a flat array in RESP2, an array of pairs in RESP3.
 	pairs  = "[bulk...] | [[bulk, double]...]"
 	popped = "nil | [bulk, [[bulk, double]...]]"
+
+	movedPairs = "nil | [[bulk, double]...]"
+	logMove    = "O(m*log(n)) for n members and m moved"
 )
+
+func moveKeys() []command.KeySpec {
+	return []command.KeySpec{command.At(1, takeOut), command.At(2, command.RW|command.Update)}
+}
 
 // Commands are the entries of the family but for those that may block, see Blocking.
 func Commands(o Options) []command.Command {
@@ -46,6 +53,7 @@ func Commands(o Options) []command.Command {
 	const (
 		byOldRange = "Z with BYSCORE, BYLEX or REV"
 		aggregate  = " [WEIGHTS weight:int...] [aggregate=AGGREGATE (SUM|MIN|MAX|count@8.8.0=COUNT)]"
+		valkeyXX   = "9.2.0: XX, in Valkey"
 		logRange   = "O(log(n)+m) for n members and m answered"
 		logRemove  = "O(log(n)+m) for n members and m removed"
 	)
@@ -116,39 +124,39 @@ func Commands(o Options) []command.Command {
 				History: []string{"7.2.0: WITHSCORE"}},
 		},
 		{
-			Name: "ZRANGE", Since: "1.2.0", Arity: -4, Flags: command.ReadOnly, Reply: pairs, Run: zrange, Keys: oneLook,
-			Args: "key start stop [sortby@6.2.0=BYSCORE|BYLEX] [REV@6.2.0] [LIMIT@6.2.0 offset:int count:int] [WITHSCORES]",
+			Name: "ZRANGE", Since: "1.2.0", Arity: -4, Flags: command.ReadOnly, Reply: pairs + " | nil", Run: zrange, Keys: oneLook,
+			Args: "key start stop [sortby@6.2.0=BYSCORE|BYLEX] [REV@6.2.0] [LIMIT@6.2.0 offset:int count:int] [WITHSCORES] [XX]",
 			Doc: command.Doc{Summary: "Returns the members of a sorted set within a range of ranks, scores or members.", Complexity: logRange,
-				History: []string{"6.2.0: REV, BYSCORE, BYLEX and LIMIT"}},
+				History: []string{"6.2.0: REV, BYSCORE, BYLEX and LIMIT", valkeyXX}},
 		},
 		{
-			Name: "ZREVRANGE", Since: "1.2.0", Arity: -4, Flags: command.ReadOnly, Args: "key start:int stop:int [WITHSCORES]", Reply: pairs, Run: zrevrange, Keys: oneLook,
+			Name: "ZREVRANGE", Since: "1.2.0", Arity: -4, Flags: command.ReadOnly, Args: "key start:int stop:int [WITHSCORES] [XX]", Reply: pairs + " | nil", Run: zrevrange, Keys: oneLook,
 			Doc: command.Doc{Summary: "Returns the members of a sorted set within a range of ranks, from the highest score down.", Complexity: logRange,
-				Deprecated: "6.2.0", ReplacedBy: "ZRANGE with REV"},
+				Deprecated: "6.2.0", ReplacedBy: "ZRANGE with REV", History: []string{valkeyXX}},
 		},
 		{
-			Name: "ZRANGEBYSCORE", Since: "1.0.5", Arity: -4, Flags: command.ReadOnly, Reply: pairs, Run: zrangebyscore, Keys: oneLook,
-			Args: "key min:double max:double [WITHSCORES@2.0.0] [LIMIT offset:int count:int]",
+			Name: "ZRANGEBYSCORE", Since: "1.0.5", Arity: -4, Flags: command.ReadOnly, Reply: pairs + " | nil", Run: zrangebyscore, Keys: oneLook,
+			Args: "key min:double max:double [WITHSCORES@2.0.0] [LIMIT offset:int count:int] [XX]",
 			Doc: command.Doc{Summary: "Returns the members of a sorted set within a range of scores.", Complexity: logRange,
-				Deprecated: "6.2.0", ReplacedBy: "ZRANGE with BYSCORE", History: []string{"2.0.0: WITHSCORES"}},
+				Deprecated: "6.2.0", ReplacedBy: "ZRANGE with BYSCORE", History: []string{"2.0.0: WITHSCORES", valkeyXX}},
 		},
 		{
-			Name: "ZREVRANGEBYSCORE", Since: "2.2.0", Arity: -4, Flags: command.ReadOnly, Reply: pairs, Run: zrevrangebyscore, Keys: oneLook,
-			Args: "key max:double min:double [WITHSCORES] [LIMIT offset:int count:int]",
+			Name: "ZREVRANGEBYSCORE", Since: "2.2.0", Arity: -4, Flags: command.ReadOnly, Reply: pairs + " | nil", Run: zrevrangebyscore, Keys: oneLook,
+			Args: "key max:double min:double [WITHSCORES] [LIMIT offset:int count:int] [XX]",
 			Doc: command.Doc{Summary: "Returns the members of a sorted set within a range of scores, from the highest down.", Complexity: logRange,
-				Deprecated: "6.2.0", ReplacedBy: "ZRANGE with REV and BYSCORE", History: []string{"2.1.6: min and max may be exclusive"}},
+				Deprecated: "6.2.0", ReplacedBy: "ZRANGE with REV and BYSCORE", History: []string{"2.1.6: min and max may be exclusive", valkeyXX}},
 		},
 		{
-			Name: "ZRANGEBYLEX", Since: "2.8.9", Arity: -4, Flags: command.ReadOnly, Reply: "[bulk...]", Run: zrangebylex, Keys: oneLook,
-			Args: "key min max [LIMIT offset:int count:int]",
+			Name: "ZRANGEBYLEX", Since: "2.8.9", Arity: -4, Flags: command.ReadOnly, Reply: "[bulk...] | nil", Run: zrangebylex, Keys: oneLook,
+			Args: "key min max [LIMIT offset:int count:int] [XX]",
 			Doc: command.Doc{Summary: "Returns the members of a sorted set of equal scores within a lexicographical range.", Complexity: logRange,
-				Deprecated: "6.2.0", ReplacedBy: "ZRANGE with BYLEX"},
+				Deprecated: "6.2.0", ReplacedBy: "ZRANGE with BYLEX", History: []string{valkeyXX}},
 		},
 		{
-			Name: "ZREVRANGEBYLEX", Since: "2.8.9", Arity: -4, Flags: command.ReadOnly, Reply: "[bulk...]", Run: zrevrangebylex, Keys: oneLook,
-			Args: "key max min [LIMIT offset:int count:int]",
+			Name: "ZREVRANGEBYLEX", Since: "2.8.9", Arity: -4, Flags: command.ReadOnly, Reply: "[bulk...] | nil", Run: zrevrangebylex, Keys: oneLook,
+			Args: "key max min [LIMIT offset:int count:int] [XX]",
 			Doc: command.Doc{Summary: "Returns the members of a sorted set of equal scores within a lexicographical range, from the last down.", Complexity: logRange,
-				Deprecated: "6.2.0", ReplacedBy: "ZRANGE with REV and BYLEX"},
+				Deprecated: "6.2.0", ReplacedBy: "ZRANGE with REV and BYLEX", History: []string{valkeyXX}},
 		},
 		{
 			Name: "ZRANGESTORE", Since: "6.2.0", Arity: -5, Flags: write, Reply: "int", Run: f.zrangestore,
@@ -170,6 +178,18 @@ func Commands(o Options) []command.Command {
 			Dist: dist.Spec{Split: dist.PopFirst},
 			Args: "numkeys:int key... (where=MIN|MAX) [COUNT count:int]", Keys: []command.KeySpec{command.Counted(1, takeOut)},
 			Doc: command.Doc{Summary: "Pops members from the first non-empty sorted set.", Complexity: "O(k)+O(m*log(n)) for k keys, n members and m removed"},
+		},
+		{
+			Name: "ZMOVE", Since: "8.12.0", Arity: -4, Flags: write, Reply: movedPairs, Run: f.zmove, Keys: moveKeys(),
+			Dist: dist.Spec{Split: dist.MoveScored},
+			Args: "source:key destination:key (selection=MIN|MAX|(score-range=BYSCORE score-min:double score-max:double)) [COUNT count:int]",
+			Doc:  command.Doc{Summary: "Moves the members with the lowest or highest scores, or a range of scores, to another sorted set.", Complexity: logMove},
+		},
+		{
+			Name: "ZMOVEMEMBER", Since: "8.12.0", Arity: -6, Flags: write, Reply: movedPairs, Run: f.zmovemember, Keys: moveKeys(),
+			Dist: dist.Spec{Split: dist.MoveScoredMembers},
+			Args: "source:key destination:key [condition=NX|XX] (members=MEMBERS num-members:int member...)",
+			Doc:  command.Doc{Summary: "Moves the given members to another sorted set, with their scores.", Complexity: logMove},
 		},
 		{
 			Name: "ZRANDMEMBER", Since: "6.2.0", Arity: -2, Flags: command.ReadOnly, Args: "key [options=count:int [WITHSCORES]]", Reply: "bulk | nil | " + pairs, Run: f.zrandmember,
@@ -228,6 +248,12 @@ func Blocking(o Options) []command.Command {
 	const fast = command.Write | command.Fast | command.Blocking
 	return finish([]command.Command{
 		{
+			Name: "BZMOVE", Since: "8.12.0", Arity: -5, Flags: write | command.Blocking, Reply: movedPairs, Run: f.bzmove, Keys: moveKeys(),
+			Dist: dist.Spec{Split: dist.MoveScored},
+			Args: "source:key destination:key (where=MIN|MAX) timeout:double [COUNT count:int]",
+			Doc:  command.Doc{Summary: "Moves the members with the lowest or highest scores to another sorted set. Blocks while the source is empty.", Complexity: logMove},
+		},
+		{
 			Name: "BZPOPMIN", Since: "5.0.0", Arity: -3, Flags: fast, Args: "key... timeout:double", Reply: "nil | [bulk, bulk, double]", Run: f.bzpopmin, Keys: keys,
 			Dist: dist.Spec{Split: dist.PopFirst},
 			Doc: command.Doc{Summary: "Pops the lowest-scoring member of the first non-empty sorted set. Blocks while all are empty.", Complexity: "O(log(n)) for n members",
@@ -260,4 +286,6 @@ func finish(entries []command.Command) []command.Command {
 var (
 	wordPopMin = []byte("ZPOPMIN")
 	wordPopMax = []byte("ZPOPMAX")
+	wordAdd    = []byte("ZADD")
+	wordRem    = []byte("ZREM")
 )

@@ -189,6 +189,10 @@ func (b *builder) command(c Command) resp.Error {
 		b.moveElements(c)
 	case dist.MoveMember:
 		b.moveMember(c)
+	case dist.MoveScored:
+		b.moveScored(c)
+	case dist.MoveScoredMembers:
+		b.moveScoredMembers(c)
 	default:
 		if c.Cmd.Group == command.TimeSeries {
 			return command.ErrRuleAcrossSlots

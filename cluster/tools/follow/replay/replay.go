@@ -37,7 +37,7 @@ func (s Step) EndsValue() bool {
 }
 
 // Move is the second half of a command that moves or copies data between two keys, which may be on different shards of the target.
-// A change of a compaction rule has only Both.
+// A command of changesTwoKeys has only Both.
 type Move struct {
 	To   Key
 	Push string   // the command that adds the popped element to To; "" if the whole value moves
@@ -56,6 +56,9 @@ type Effect struct {
 // irreproducible are the commands whose effect on their first key the target cannot repeat. In Redis, a top-k list decays at random,
 // reads change a t-digest, and the key positions of a merge may omit its sources.
 var irreproducible = []string{"TOPK.ADD", "TOPK.INCRBY", "TDIGEST.ADD", "TDIGEST.MERGE", "CMS.MERGE"}
+
+// changesTwoKeys are the commands that change their first two keys, and that cannot be split into a step for each.
+var changesTwoKeys = []string{"TS.CREATERULE", "TS.DELETERULE", "ZMOVE", "ZMOVEMEMBER"}
 
 // Translate returns the effect of a command that ran in database db. The command's name is in upper case.
 func Translate(t split.Table, db int, argv []string) (e Effect, err error) {
@@ -95,7 +98,7 @@ func Translate(t split.Table, db int, argv []string) (e Effect, err error) {
 		if db == e.Steps[0].Key.DB {
 			e.Steps[0].Move.Both = []string{"COPY", args[0], args[1], "REPLACE"}
 		}
-	case (name == "TS.CREATERULE" || name == "TS.DELETERULE") && n >= 2:
+	case slices.Contains(changesTwoKeys, name) && n >= 2:
 		recopy(args[0]) // unless the target can run the command on both keys
 		e.Steps[0].Move = &Move{To: Key{db, args[1]}, Both: argv}
 	case roundsJSON(name, args), n > 0 && slices.Contains(irreproducible, name):

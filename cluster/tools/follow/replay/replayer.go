@@ -133,7 +133,11 @@ func (r *Replayer) moveWithinSlot(s Step, offset int64) {
 }
 
 // inherit makes the destination of a move stale if the target rejected an earlier command on its origin, in the same batch.
+// If the move cannot be split, its effect on the origin may depend on the destination in the same way.
 func (r *Replayer) inherit(s Step, offset int64) {
+	if s.Argv == nil && r.exceptions.Skips(s.Move.To, offset) {
+		r.exceptions.MarkStale(s.Key)
+	}
 	if r.exceptions.Skips(s.Key, offset) {
 		r.exceptions.MarkStale(s.Move.To)
 	}

@@ -148,3 +148,31 @@ func TestQueueWorkersShareRoundTrips(t *testing.T) {
 	require.Equal(t, 3, r.rounds)
 	require.Equal(t, r.source, r.target)
 }
+
+func TestSortedSetMoveIsReplayedWithinASlot(t *testing.T) {
+	for _, c := range []struct {
+		to, rejected string
+		stale        []Key
+	}{
+		{to: "{a}b"},
+		{to: "b", stale: []Key{{0, "a"}, {0, "b"}}},
+		{to: "{a}b", rejected: "a", stale: []Key{{0, "a"}, {0, "{a}b"}}},
+		{to: "{a}b", rejected: "{a}b", stale: []Key{{0, "a"}, {0, "{a}b"}}},
+	} {
+		var exceptions Exceptions
+		var replies []func()
+		r := NewReplayer(&exceptions, func(_ Key, handle func([]resp.Value), _ ...[]string) {
+			replies = append(replies, func() { handle([]resp.Value{bulk("moved")}) })
+		})
+		effect, err := Translate(nil, 0, []string{"ZMOVEMEMBER", "a", c.to, "NX", "MEMBERS", "1", "m"})
+		require.NoError(t, err)
+		r.Add(effect.Steps[0], 1)
+		if c.rejected != "" { // the reply to an earlier command of the batch
+			exceptions.MarkStale(Key{0, c.rejected})
+		}
+		for _, reply := range replies {
+			reply()
+		}
+		require.ElementsMatch(t, c.stale, exceptions.Stale(), "%+v", c)
+	}
+}
