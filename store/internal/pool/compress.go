@@ -1,7 +1,6 @@
 package pool
 
 import (
-	"sync"
 	"unsafe"
 
 	"github.com/sextantdb/sextant/store/internal/dictionary"
@@ -36,14 +35,14 @@ const NodeVisitBytes = 8
 // command that edits more nodes has the collection compress them again; see Recompress.
 const MaxExpandedBytes = 2 << 20
 
-var buffers = sync.Pool{New: func() any { return new(dictionary.Buffer) }}
+var buffers Scratch[dictionary.Buffer]
 
 // Recompress calls compress with a scratch buffer. It does not if o is a clone, or if compression is off and memory has no limit.
 func (o *Owner) Recompress(compress func(*dictionary.Buffer)) {
 	if o.pool == nil || !o.pool.Codec.Enabled() && o.pool.Codec.Limit() == dictionary.NoLimit {
 		return
 	}
-	buf := buffers.Get().(*dictionary.Buffer)
+	buf := buffers.Get()
 	compress(buf)
 	buffers.Put(buf)
 }

@@ -4,7 +4,8 @@ import (
 	"bytes"
 	"math/bits"
 	"slices"
-	"sync"
+
+	"github.com/sextantdb/sextant/store/internal/pool"
 )
 
 // pooledEntries bounds the builders that are kept for reuse.
@@ -39,11 +40,11 @@ type Builder struct {
 	starts []uint32
 }
 
-var builders = sync.Pool{New: func() any { return new(Builder) }}
+var builders pool.Scratch[Builder]
 
 // NewBuilder returns a Builder for about n members.
 func NewBuilder(n int) *Builder {
-	b := builders.Get().(*Builder)
+	b := builders.Get()
 	b.set, b.entries = New(), slices.Grow(b.entries[:0], n)
 	return b
 }

@@ -4,7 +4,8 @@ import (
 	"math"
 	"math/bits"
 	"slices"
-	"sync"
+
+	"github.com/sextantdb/sextant/store/internal/pool"
 )
 
 // draft holds the decoded rows of a leaf that is being built, split, merged or encoded differently.
@@ -20,9 +21,9 @@ type draftRow struct {
 	tag    uint8
 }
 
-var drafts = sync.Pool{New: func() any { return new(draft) }}
+var drafts pool.Scratch[draft]
 
-func newDraft() *draft { return drafts.Get().(*draft) }
+func newDraft() *draft { return drafts.Get() }
 
 func (d *draft) release() {
 	d.reset()

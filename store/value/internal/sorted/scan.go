@@ -2,7 +2,8 @@ package sorted
 
 import (
 	"slices"
-	"sync"
+
+	"github.com/sextantdb/sextant/store/internal/pool"
 )
 
 // scanBatch is how many members Scan prefetches at a time.
@@ -14,7 +15,7 @@ type scanScratch struct {
 	ours, theirs []entry
 }
 
-var scanScratches = sync.Pool{New: func() any { return new(scanScratch) }}
+var scanScratches pool.Scratch[scanScratch]
 
 // eachOfEntry visits the members that e stands for, until fn returns false. If the index has e several times, that is more
 // than one member.
@@ -50,7 +51,7 @@ func repeats(entries []entry, i int) bool {
 // Scan visits at least count members, if there are as many, in the order of their hashes. It starts at a cursor and returns the
 // next one, or 0 at the end. A member that is in the set from the first call (cursor 0) to the last is visited exactly once.
 func (s *Set) Scan(cursor uint64, count int, fn func(member []byte, score float64)) uint64 {
-	scratch := scanScratches.Get().(*scanScratch)
+	scratch := scanScratches.Get()
 	defer scanScratches.Put(scratch)
 	visit := func(member []byte, score float64) bool {
 		fn(member, score)
@@ -86,7 +87,7 @@ func (g *segment) appendFrom(to []entry, h uint32, n int) (_ []entry, next uint6
 // EachCommon visits the members that other also has, in no particular order, until fn returns false. All sets use one hash
 // function, so it reads a member only if the index of other has its hash.
 func (s *Set) EachCommon(other *Set, fn func(member []byte) bool) {
-	scratch := scanScratches.Get().(*scanScratch)
+	scratch := scanScratches.Get()
 	defer scanScratches.Put(scratch)
 	var candidates []entry // of other, starting with those that have the member's hash
 	visit := func(member []byte, _ float64) bool {
