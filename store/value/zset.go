@@ -32,7 +32,7 @@ func (z *LargeZSet) Warm(calls []Foreseen) {
 			members[i] = calls[i][0]
 		}
 	}
-	z.s.Warm(members[:n])
+	z.s.Warm(members[:n], n > 0 && calls[0][1] != nil)
 }
 
 // SortedSet is a sorted set in either form: a listpack of members, each followed by its
@@ -59,24 +59,6 @@ func NewZSet(dst []byte, n, memberLen int, l *Limits) SortedSet {
 		return SortedSet{large: NewLargeZSet()}
 	}
 	return SortedSet{pack: listpack.New(dst)}
-}
-
-// NewOrderedZSet is an empty sorted set to which the caller will Append n members. dst is memory for a payload.
-func NewOrderedZSet(dst []byte, n int, l *Limits) SortedSet {
-	if n > l.ZSetEntries {
-		return SortedSet{large: &LargeZSet{sorted.NewSized(n)}}
-	}
-	return SortedSet{pack: listpack.New(dst)}
-}
-
-// Append is a faster Put. REQUIRES: member is not in the set, and sorts after all that are.
-func (z *SortedSet) Append(member []byte, score float64, l *Limits) {
-	if z.large == nil && z.fitsPack(member, l) {
-		z.appendPair(member, score)
-		return
-	}
-	z.Grow()
-	z.large.s.Append(member, score)
 }
 
 // fitsPack reports whether the listpack may take another member.
@@ -135,8 +117,8 @@ func (z *SortedSet) Score(member []byte) (float64, bool) {
 // Has reports whether member is in the set.
 func (z *SortedSet) Has(member []byte) bool {
 	if z.large != nil {
-		_, ok := z.large.s.Score(member)
-		return ok
+		p, _ := z.large.s.Find(member)
+		return p.Found
 	}
 	return z.pack.Find(z.pack.First(), member, 1) >= 0
 }
@@ -164,16 +146,18 @@ type ZSetPlace struct {
 	Score  float64
 	Found  bool
 	cursor packCursor
+	large  sorted.Place
 }
 
-// Lookup finds a member for a following PutAt or RemoveAt, which need not search a listpack again.
+// Lookup finds a member for a following PutAt or RemoveAt, which need not search again.
 func (z *SortedSet) Lookup(member []byte) (p ZSetPlace) {
 	if z.large != nil {
-		p.Score, p.Found = z.large.s.Score(member)
+		p.large, p.Score = z.large.s.Find(member)
+		p.Found = p.large.Found
 		return p
 	}
 	if at, rank := z.pack.Search(z.pack.First(), member, 1); at >= 0 {
-		p = ZSetPlace{z.scoreAt(z.pack.Next(at)), true, packCursor{rank, at}}
+		p = ZSetPlace{Score: z.scoreAt(z.pack.Next(at)), Found: true, cursor: packCursor{rank, at}}
 	}
 	return p
 }
@@ -191,48 +175,97 @@ func (z *SortedSet) Put(member []byte, score float64, l *Limits) (existed bool) 
 
 // PutAt is Put for the result of Lookup(member).
 func (z *SortedSet) PutAt(p ZSetPlace, member []byte, score float64, l *Limits) {
-	if z.large == nil && !p.Found && !z.fitsPack(member, l) {
-		z.Grow()
-	}
 	if z.large != nil {
+		z.large.s.PutAt(p.large, member, score)
+		return
+	}
+	if !p.Found && !z.fitsPack(member, l) {
+		z.Grow()
 		z.large.s.Put(member, score)
 		return
 	}
-	from := packCursor{at: z.pack.First()}
-	if p.Found {
-		if p.Score == score {
-			return
-		}
-		z.pack = z.pack.Delete(p.cursor.at, 2)
-		if p.Score < score {
-			from = p.cursor
-		}
+	if !p.Found {
+		z.insert(member, score)
+	} else if p.Score != score {
+		z.rescore(p, member, score)
 	}
-	z.insert(from, member, score)
 }
 
-// searchPack returns the first place of a listpack, from the given one on, that does not sort before score and member. A binary
-// search still passes the elements, but parses few scores. It starts with short steps, because many ranges are short.
+// rescore replaces the score of a member of the listpack, and moves the pair to its new place.
+func (z *SortedSet) rescore(p ZSetPlace, member []byte, score float64) {
+	at := z.pack.Next(p.cursor.at)
+	if n, ok := packInt(score); ok {
+		z.pack = z.pack.ReplaceInt(at, n)
+	} else {
+		var text [32]byte
+		z.pack = z.pack.Replace(at, appendScore(text[:0], score))
+	}
+	end := z.pack.Next(at)
+	var to packCursor
+	if score < p.Score {
+		to = z.searchPackBack(p.cursor, score, member)
+	} else {
+		to = z.searchPack(packCursor{p.cursor.rank + 1, end}, score, member)
+	}
+	z.pack.Move(p.cursor.at, end, to.at)
+}
+
+// packStride is how many members a search of a listpack passes between two comparisons. Passing an element is much cheaper than
+// parsing a score, but a binary search would pass all elements. The first step is 1, because many ranges and moves are short.
+const packStride = 8
+
+// searchPack returns the first place of a listpack, from the given one on, that does not sort before score and member.
 func (z *SortedSet) searchPack(from packCursor, score float64, member []byte) packCursor {
-	var tmp [20]byte
-	before, at := from.rank, from.at
-	for n, step := z.pack.Len()/2-before, 0; n > 0; step = min(8*step+7, n) {
-		half := min(n/2, step)
-		middle := z.pack.Skip(at, 2*half)
-		next := z.pack.Next(middle)
-		if s := z.scoreAt(next); s < score || s == score && bytes.Compare(z.pack.Get(middle).Bytes(tmp[:]), member) < 0 {
-			at, before, n = z.pack.Next(next), before+half+1, n-half-1
+	for step, n := 1, z.Len(); from.rank < n; step = packStride {
+		step = min(step, n-from.rank)
+		next, before := z.sortsBefore(z.pack.Skip(from.at, 2*(step-1)), score, member)
+		if !before {
+			return z.bisectPack(from, step-1, score, member)
+		}
+		from = packCursor{from.rank + step, next}
+	}
+	return from
+}
+
+// searchPackBack is searchPack for a result that is not after the given place.
+func (z *SortedSet) searchPackBack(to packCursor, score float64, member []byte) packCursor {
+	for step := 1; to.rank > 0; step = packStride {
+		step = min(step, to.rank)
+		to = packCursor{to.rank - step, z.pack.SkipBack(to.at, 2*step)}
+		if next, before := z.sortsBefore(to.at, score, member); before {
+			return z.bisectPack(packCursor{to.rank + 1, next}, step-1, score, member)
+		}
+	}
+	return to
+}
+
+// bisectPack is searchPack among the next n members.
+func (z *SortedSet) bisectPack(from packCursor, n int, score float64, member []byte) packCursor {
+	for n > 0 {
+		half := n / 2
+		if next, before := z.sortsBefore(z.pack.Skip(from.at, 2*half), score, member); before {
+			from, n = packCursor{from.rank + half + 1, next}, n-half-1
 		} else {
 			n = half
 		}
 	}
-	return packCursor{before, at}
+	return from
 }
 
-// insert puts a new member into the listpack at its place, which is not before from.
-func (z *SortedSet) insert(from packCursor, member []byte, score float64) {
-	at := z.searchPack(from, score, member).at
-	if n := int64(score); score >= -maxPackInt && score <= maxPackInt && float64(n) == score {
+// sortsBefore compares the member at a position of the listpack with another. next is the position of the member after it.
+func (z *SortedSet) sortsBefore(at int, score float64, member []byte) (next int, before bool) {
+	scoreAt := z.pack.Next(at)
+	if s := z.scoreAt(scoreAt); s != score {
+		return z.pack.Next(scoreAt), s < score
+	}
+	var tmp [20]byte
+	return z.pack.Next(scoreAt), bytes.Compare(z.pack.Get(at).Bytes(tmp[:]), member) < 0
+}
+
+// insert puts a new member into the listpack. It searches from the end, because scores are often times.
+func (z *SortedSet) insert(member []byte, score float64) {
+	at := z.searchPackBack(packCursor{z.Len(), z.pack.End()}, score, member).at
+	if n, ok := packInt(score); ok {
 		z.pack = z.pack.InsertInt(at, n)
 	} else {
 		var text [32]byte
@@ -243,6 +276,12 @@ func (z *SortedSet) insert(from packCursor, member []byte, score float64) {
 
 // maxPackInt bounds the scores that are kept as integers: Redis' bound, ±LLONG_MAX/2.
 const maxPackInt = float64(math.MaxInt64 / 2)
+
+// packInt returns the integer as which a listpack stores a score, if there is one.
+func packInt(score float64) (n int64, ok bool) {
+	n = int64(score)
+	return n, score >= -maxPackInt && score <= maxPackInt && float64(n) == score
+}
 
 func appendScore(dst []byte, f float64) []byte {
 	switch {
@@ -260,21 +299,17 @@ func (z *SortedSet) Fits(n int, l *Limits) bool { return z.large != nil || z.Len
 
 // Grow makes a listpack a LargeZSet.
 func (z *SortedSet) Grow() {
-	if z.large != nil {
-		return
+	if z.large == nil {
+		b := ZSetBuilder{small: *z}
+		b.Grow()
+		*z = b.Finish()
 	}
-	large := &LargeZSet{sorted.NewSized(z.Len())}
-	it := z.From(0, false)
-	for it.Next() {
-		large.s.Append(it.Member(), it.Score())
-	}
-	*z = SortedSet{large: large}
 }
 
 // appendPair is insert for a member that comes last.
 func (z *SortedSet) appendPair(member []byte, score float64) {
 	z.pack = z.pack.Append(member)
-	if n := int64(score); score >= -maxPackInt && score <= maxPackInt && float64(n) == score {
+	if n, ok := packInt(score); ok {
 		z.pack = z.pack.AppendInt(n)
 		return
 	}
@@ -284,21 +319,17 @@ func (z *SortedSet) appendPair(member []byte, score float64) {
 
 // Remove takes member out and reports whether it was there. A payload must be a copy.
 func (z *SortedSet) Remove(member []byte) bool {
-	if z.large != nil {
-		_, ok := z.large.s.Remove(member)
-		return ok
-	}
 	p := z.Lookup(member)
 	if p.Found {
-		z.RemoveAt(p, member)
+		z.RemoveAt(p)
 	}
 	return p.Found
 }
 
 // RemoveAt is Remove for the result of Lookup(member). REQUIRES: p.Found.
-func (z *SortedSet) RemoveAt(p ZSetPlace, member []byte) {
+func (z *SortedSet) RemoveAt(p ZSetPlace) {
 	if z.large != nil {
-		z.large.s.Remove(member)
+		z.large.s.RemoveAt(p.large)
 		return
 	}
 	z.pack = z.pack.Delete(p.cursor.at, 2)
@@ -316,10 +347,10 @@ func (z *SortedSet) RemoveRange(from, to int) {
 
 // Rank is the number of members before member, and its score.
 func (z *SortedSet) Rank(member []byte) (int, float64, bool) {
-	if z.large != nil {
-		return z.large.s.Rank(member)
-	}
 	p := z.Lookup(member)
+	if p.large.Found {
+		return z.large.s.Rank(p.large), p.Score, true
+	}
 	return p.cursor.rank, p.Score, p.Found
 }
 
@@ -352,7 +383,7 @@ func (z *SortedSet) countScores(from packCursor, bound float64, upTo bool) packC
 	if z.large == nil {
 		return z.searchPack(from, bound, nil)
 	}
-	return packCursor{rank: z.large.s.CountBefore(bound, nil)}
+	return packCursor{rank: z.large.s.CountBelow(bound)}
 }
 
 // LexBound is one end of a range of members of equal score. Least and Most are before and
@@ -393,7 +424,7 @@ func (z *SortedSet) countLex(b *LexBound, upTo bool) int {
 	case b.Most:
 		return z.Len()
 	case z.large != nil:
-		return z.large.s.Search(func(_ float64, m []byte) bool { return lexBefore(m, b.Member, upTo) })
+		return z.large.s.CountBefore(b.Member, upTo)
 	}
 	n := 0
 	it := z.From(0, false)
@@ -430,7 +461,7 @@ func (z *SortedSet) From(rank int, back bool) (it ZSetIter) {
 	}
 	if z.large != nil {
 		it.isBig, it.at = true, 0
-		it.large = z.large.s.From(rank)
+		it.large.Seek(z.large.s, rank)
 		return it
 	}
 	it.pack, it.at = z.pack, z.pack.Seek(2*rank)
@@ -464,8 +495,7 @@ func (it *ZSetIter) Next() bool {
 // Member is the member the walk is at, valid until Next.
 func (it *ZSetIter) Member() []byte {
 	if it.isBig {
-		m, _ := it.large.Here()
-		return m
+		return it.large.Member()
 	}
 	return it.pack.Get(it.at).Bytes(it.tmp[:])
 }
