@@ -21,6 +21,25 @@ type source struct {
 	isZSet bool
 	ones   bool // its members count as 1, whatever their scores
 	weight float64
+	index  *result // a copy for lookups, or nil; see prepareLookups
+}
+
+// prepareLookups copies a sorted set of moderate size into a hash table if most of it will be looked up, because a lookup in its
+// leaves costs more than copying a member and finding it there. The caller must call the result afterwards.
+func (s *source) prepareLookups(lookups int) (release func()) {
+	if s.z.Large() == nil || s.len() > min(pooledEntries, 3*lookups/2) {
+		return func() {}
+	}
+	index := newResult()
+	index.reserve(s.len())
+	it := s.z.From(0, false)
+	for len(index.names) <= pooledBytes && it.Next() {
+		index.upsert(it.Member(), it.Score(), nil)
+	}
+	if index.len() == s.len() {
+		s.index = index
+	}
+	return index.release
 }
 
 func (s *source) len() int {
@@ -35,12 +54,19 @@ func (s *source) score(member []byte) (float64, bool) {
 		return 1, s.set.Has(member)
 	}
 	if s.ones {
-		return 1, s.z.Has(member)
+		return 1, s.has(member)
+	}
+	if s.index != nil {
+		return s.index.score(member)
 	}
 	return s.z.Score(member)
 }
 
 func (s *source) has(member []byte) bool {
+	if s.index != nil {
+		_, found := s.index.score(member)
+		return found
+	}
 	if s.isZSet {
 		return s.z.Has(member)
 	}
@@ -208,6 +234,10 @@ func (co *combination) union(out *result) {
 }
 
 func (co *combination) inter(out *result) {
+	co.bySize()
+	if len(co.sources) > 1 {
+		defer co.sources[1].prepareLookups(co.sources[0].len())()
+	}
 	co.eachCommon(func(member []byte, score float64) bool {
 		out.add(member, score)
 		return true
@@ -254,6 +284,9 @@ func (co *combination) diff(out *result) {
 		total += co.sources[i].len()
 	}
 	if first.len()*len(others)/4 <= total {
+		if len(others) > 0 {
+			defer others[0].prepareLookups(first.len())()
+		}
 		var second value.ZSetProbe
 		probed := co.probeSecond(&second)
 		if probed {

@@ -95,6 +95,14 @@ func (r *result) slot(member []byte) (s *indexSlot, hash uint32) {
 	}
 }
 
+// score finds a member. REQUIRES: reserve was called, and remove was not.
+func (r *result) score(member []byte) (float64, bool) {
+	if s, _ := r.slot(member); s.entry != 0 {
+		return r.entries[s.entry-1].score, true
+	}
+	return 0, false
+}
+
 // upsert adds a member, or joins score with the score that it has. REQUIRES: reserve was called.
 func (r *result) upsert(member []byte, score float64, join aggregation) {
 	s, hash := r.slot(member)

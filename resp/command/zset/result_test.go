@@ -1,6 +1,7 @@
 package zset
 
 import (
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"strconv"
@@ -49,4 +50,23 @@ func TestUnionOfBothZerosIsPositive(t *testing.T) {
 	out.upsert([]byte("m"), math.Copysign(0, -1), sum)
 	out.upsert([]byte("m"), 0, sum)
 	require.False(t, math.Signbit(out.entries[0].score))
+}
+
+func TestIndexedSourceMatchesItsSet(t *testing.T) {
+	l := value.UsualLimits()
+	for length, indexed := range map[int]bool{8: true, pooledBytes / 500: false} {
+		member := func(i int) []byte { return fmt.Appendf(nil, "%0*d", length, i) }
+		s := source{z: value.NewZSet(nil, 1, 0, l), isZSet: true}
+		for i := range 1000 {
+			s.z.Put(member(2*i), float64(i)/7, l)
+		}
+		release := s.prepareLookups(1000)
+		require.Equal(t, indexed, s.index != nil)
+		for i := range 2000 {
+			want, found := s.z.Score(member(i))
+			got, has := s.score(member(i))
+			require.Equal(t, []any{want, found, found}, []any{got, has, s.has(member(i))})
+		}
+		release()
+	}
 }
