@@ -14,11 +14,11 @@ import (
 const fieldExpiryBytes = 8
 
 // withFieldExpiry returns the payload for data, which is the compressed form of text.
-func withFieldExpiry(data []byte, enc value.Encoding, text []byte) []byte {
+func withFieldExpiry(data []byte, typ value.Type, enc value.Encoding, text []byte) []byte {
 	if !enc.HasFieldTimes() {
 		return data
 	}
-	return binary.LittleEndian.AppendUint64(data, uint64(value.NextFieldExpiry(value.Hash, enc, text, nil)))
+	return binary.LittleEndian.AppendUint64(data, uint64(value.NextFieldExpiry(typ, enc, text, nil)))
 }
 
 // compressedData returns the part of the payload that belongs to the codec. REQUIRES: b has flagCompressed.
@@ -255,7 +255,7 @@ func (t *Txn) recompressEntry(st *stripe, space int, b block) int {
 	t.s.findKey(&p, space, entryKey(b))
 	enc, text := entryEnc(b), t.decompressOnce(st, b)
 	if data := st.codec.Recompress(&t.compressed, text); data != nil {
-		p.recode(enc, withFieldExpiry(data, enc, text), flagCompressed)
+		p.recode(enc, withFieldExpiry(data, entryType(p.b), enc, text), flagCompressed)
 	} else {
 		p.recode(enc, text, 0)
 	}

@@ -78,7 +78,7 @@ func (t *Txn) storeCompressed(key []byte, v *value.Value, at int64) (existed, st
 		return false, false
 	}
 	var p place
-	existed = t.putBytes(&p, key, v.Type, enc, flagCompressed, withFieldExpiry(data, enc, text), at)
+	existed = t.putBytes(&p, key, v.Type, enc, flagCompressed, withFieldExpiry(data, v.Type, enc, text), at)
 	t.changed(&p, key)
 	return existed, true
 }
@@ -88,7 +88,7 @@ func (t *Txn) compressWhole(p *place) (work int) {
 	v := Entry{p.b, t, p.st}.Value()
 	enc, text := wholeText(&t.flattened, &v)
 	if data := t.s.codec.Compress(&t.compressed, entryKey(p.b), text); data != nil {
-		p.recode(enc, withFieldExpiry(data, enc, text), flagCompressed)
+		p.recode(enc, withFieldExpiry(data, v.Type, enc, text), flagCompressed)
 	}
 	return min(len(text), dictionary.MaxLen)
 }

@@ -228,7 +228,7 @@ func (t *Txn) expireSegment(st *stripe, space int, tab *table) (deleted, looked 
 		b := st.entryAt(w)
 		t.s.findKey(&pl, space, entryKey(b))
 		if !t.expired(b) {
-			looked += t.dropFields(&pl, entryKey(b))
+			looked += t.dropFields(&pl, entryKey(b), nil)
 			if pl.b != nil {
 				continue
 			}

@@ -11,7 +11,8 @@ import (
 // Fields of hashes expire as keys do: met after its time, a field is removed and noted; active
 // expiry finds hashes with due fields by the same bounds as keys (expire.go), where the first
 // expiry of its fields counts as a time of the key; and on a replica a field that has expired is
-// hidden (value.HashView) until the primary's stream removes it.
+// hidden (value.HashView) until the primary's stream removes it. All of this holds for the members
+// of sets too, which this package also calls fields.
 
 // fieldStep is how many fields one lookup of a key removes at most, so that meeting a hash of
 // which a million fields have expired costs no more than a millisecond.
@@ -21,23 +22,24 @@ const fieldStep = 512
 // that they were the last ones, and the key with them.
 type FieldNote struct {
 	DB     int
+	Type   value.Type // Hash or Set
 	Key    []byte
 	Fields [][]byte
 	Gone   bool
 }
 
 // ExpiredFields is Expired for fields. The caller propagates their deletion, which elsewhere
-// deletes the key with the last of them, and fires "hexpired", and "del" if Gone.
+// deletes the key with the last of them, and fires "hexpired" or "sexpired", and "del" if Gone.
 func (t *Txn) ExpiredFields() []FieldNote { return t.fieldNotes }
 
 // fieldExpiry is a time before which no field of b's value expires.
 func (st *stripe) fieldExpiry(b block) int64 {
-	if entryType(b) != value.Hash {
+	if !entryType(b).HasExpiringElements() {
 		return never
 	}
-	off, _ := inlineAt(b)
 	if entryFlags(b)&flagObject != 0 {
-		return value.NextFieldExpiry(value.Hash, value.Hashtable, nil, st.objects[get32(b, off)])
+		off, _ := inlineAt(b)
+		return value.NextFieldExpiry(entryType(b), value.Hashtable, nil, st.objects[get32(b, off)])
 	}
 	if !entryEnc(b).HasFieldTimes() {
 		return never
@@ -46,7 +48,7 @@ func (st *stripe) fieldExpiry(b block) int64 {
 	if entryFlags(b)&flagCompressed != 0 {
 		return int64(binary.LittleEndian.Uint64(payload[len(payload)-fieldExpiryBytes:]))
 	}
-	return value.NextFieldExpiry(value.Hash, value.ListpackEx, payload, nil)
+	return value.NextFieldExpiry(entryType(b), value.ListpackEx, payload, nil)
 }
 
 // fieldsBound is a time before which no field of a hash in g expires.
@@ -64,8 +66,10 @@ func (st *stripe) fieldsBound(g *segment) int64 {
 // noteFields keeps the bounds right when fields of the hash at p may expire earlier than before.
 func (s *Store) noteFields(p *place) {
 	if at := p.st.fieldExpiry(p.b); at != never {
-		if !s.timed.Load() {
-			s.timed.Store(true)
+		if entryType(p.b) == value.Set {
+			s.noteContent(ExpiringMembers)
+		} else {
+			s.noteContent(ExpiringFields)
 		}
 		p.lowerBound(at)
 	}
@@ -81,14 +85,38 @@ func (t *Txn) NoteFieldExpiry(key []byte) {
 
 // fieldsDue reports whether fields of the hash at p may have expired.
 func (t *Txn) fieldsDue(p *place) bool {
-	return entryType(p.b) == value.Hash && t.view == ViewPrimary && !t.dropping && p.st.fieldExpiry(p.b) < t.now
+	return entryType(p.b).HasExpiringElements() && t.view == ViewPrimary && !t.dropping && p.st.fieldExpiry(p.b) < t.now
 }
 
-// dropFields removes fields of the hash at p, which is key, that have expired, at most fieldStep
-// of them. Without a field the key goes too; p.b is nil then. It returns how many they were.
-func (t *Txn) dropFields(p *place, key []byte) int {
-	n := FieldNote{DB: t.dbOf(p.space), Key: bytes.Clone(key)}
-	note := func(field []byte) { n.Fields = append(n.Fields, bytes.Clone(field)) }
+// FieldsDue reports whether e still has expired fields that the view hides. A lookup removes only fieldStep of them.
+func (e Entry) FieldsDue() bool { return e.st.fieldExpiry(e.b) < e.t.now && e.t.view != ViewStream }
+
+// ExpireFields removes those of the named fields of key that have expired. A write to these fields then has the same effect on
+// a replica, which ignores the time. It invalidates entries.
+func (t *Txn) ExpireFields(key []byte, names [][]byte) {
+	var p place
+	if t.locate(&p, key) && (Entry{p.b, t, p.st}).FieldsDue() {
+		t.dropFields(&p, key, names)
+	}
+}
+
+// ExpireAllFields removes all expired fields of key on a primary, for a write that depends on the whole value. It invalidates entries.
+func (t *Txn) ExpireAllFields(key []byte) {
+	var p place
+	for more := true; more; {
+		more = t.locate(&p, key) && t.fieldsDue(&p)
+	}
+}
+
+// dropFields removes fields of the hash at p, which is key, that have expired: those among names, or
+// any fieldStep of them if names is nil. Without a field the key goes too; p.b is nil then. It returns how many they were.
+func (t *Txn) dropFields(p *place, key []byte, names [][]byte) int {
+	n := FieldNote{DB: t.dbOf(p.space), Type: entryType(p.b), Key: bytes.Clone(key)}
+	var text []byte // backs n.Fields; earlier ones stay valid when it is reallocated
+	note := func(field []byte) {
+		text = append(text, field...)
+		n.Fields = append(n.Fields, text[len(text)-len(field):])
+	}
 	t.changing(p)
 	off, _ := inlineAt(p.b)
 	var o value.Object
@@ -99,8 +127,16 @@ func (t *Txn) dropFields(p *place, key []byte) int {
 	if entryFlags(p.b)&flagCompressed != 0 {
 		payload = t.decompressOnce(p.st, p.b)
 	}
-	e := value.EditHash(entryEnc(p.b), payload, o, 0, t.fieldScratch, value.UsualLimits())
-	e.RemoveDue(t.now, fieldStep, note)
+	e := value.EditExpiring(n.Type, entryEnc(p.b), payload, o, t.fieldScratch)
+	if names == nil {
+		e.RemoveDue(t.now, fieldStep, note)
+	}
+	for _, name := range names {
+		if at, _ := e.ExpiresAt(name); at != 0 && at < t.now {
+			e.Delete(name)
+			note(name)
+		}
+	}
 	if o == nil {
 		t.fieldScratch = e.Scratch()
 	}
@@ -115,7 +151,7 @@ func (t *Txn) dropFields(p *place, key []byte) int {
 		enc, payload, _ := e.Result()
 		db := t.db
 		t.SelectDB(n.DB)
-		t.putBytes(p, n.Key, value.Hash, enc, 0, payload, KeepTTL)
+		t.putBytes(p, n.Key, n.Type, enc, 0, payload, KeepTTL)
 		compressor{t, p.st}.noteExpiredFields(p)
 		t.SelectDB(db)
 		t.dropping = false

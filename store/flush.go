@@ -47,7 +47,7 @@ func (t *Txn) FlushAll() (n int64) {
 	for db := range t.s.databases {
 		n += t.FlushDB(db)
 	}
-	t.s.timed.Store(false)
+	t.s.content.Store(0)
 	return n
 }
 

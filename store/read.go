@@ -35,7 +35,7 @@ func (t *Txn) locate(p *place, key []byte) bool {
 		return false
 	}
 	if t.fieldsDue(p) {
-		t.dropFields(p, key)
+		t.dropFields(p, key, nil)
 		t.s.refind(p, key)
 		return p.b != nil
 	}

@@ -65,6 +65,7 @@ type Snapshot struct {
 	keys, expires []int64
 	spaces        []int // those that had keys at the cut
 	now           int64
+	content       Content
 
 	usedAtCut    int64
 	meter        Meter // sink, if it is one
@@ -91,7 +92,7 @@ func (t *Txn) Cut(sink Sink) *Snapshot {
 	if s.snap != nil {
 		panic("store: Cut while a snapshot exists")
 	}
-	sn := &Snapshot{s: s, sink: sink, now: t.now, db: make([]int, len(s.spaces)),
+	sn := &Snapshot{s: s, sink: sink, now: t.now, content: Content(s.content.Load()), db: make([]int, len(s.spaces)),
 		keys: make([]int64, s.databases), expires: make([]int64, s.databases)}
 	for i := range sn.db {
 		sn.db[i] = unsaved
@@ -127,9 +128,8 @@ func (sn *Snapshot) Keys(db int) int64 { return sn.keys[db] }
 // Expires is how many of them had an expiry.
 func (sn *Snapshot) Expires(db int) int64 { return sn.expires[db] }
 
-// MayHaveTimedFields reports whether there may be a hash in it with a field that expires: there was one since the start, or since all
-// was flushed.
-func (sn *Snapshot) MayHaveTimedFields() bool { return sn.s.timed.Load() }
+// Content is what the store may have held at the cut.
+func (sn *Snapshot) Content() Content { return sn.content }
 
 // image describes the entry b.
 func (sn *Snapshot) image(t *Txn, img *Image, st *stripe, b block, sl slot.Slot, space int) {

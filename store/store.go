@@ -92,7 +92,7 @@ type Store struct {
 
 	observer atomic.Pointer[Observer] // written with all stripes held
 
-	timed atomic.Bool // there is, or was, a hash with a field that expires
+	content atomic.Uint32 // a Content
 
 	hiddenSlots atomic.Pointer[slot.Set] // see Hide; nil if none
 	held        heldSlots                // see SetHeld
@@ -332,7 +332,7 @@ type Stats struct {
 	Hits, Misses int64 // keyspace_hits, keyspace_misses
 	ExpiredKeys  int64 // expired_keys: removed because their time had come
 
-	ExpiredFields int64 // expired_subkeys: fields of hashes, removed because their time had come
+	ExpiredFields int64 // expired_subkeys: hash fields and set members, removed because their time had come
 	Changes       int64 // as Changes; rdb_changes_since_last_save is a difference of two
 
 	LazyPending int64 // lazyfree_pending_objects: keys detached and not yet freed

@@ -17,6 +17,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/feature"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -38,6 +39,7 @@ type parkHost struct {
 	gone    func()
 }
 
+func (*parkHost) FeatureLevel() feature.Level                             { return feature.Latest }
 func (*parkHost) OverLink() bool                                          { return false }
 func (*parkHost) Notify(*command.Ctx, command.EventClass, string, []byte) {}
 func (h *parkHost) Park(_ *command.Ctx, p command.Park) command.Ticket    { h.gone = p.Gone; return h }

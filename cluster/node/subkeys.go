@@ -10,7 +10,7 @@ import (
 
 var _ dispatch.Broadcaster = (*events)(nil)
 
-// Fields publishes a hash event on Redis 8.8's subkey channels.
+// Fields publishes a hash or set event on Redis 8.8's subkey channels.
 func (e *events) Fields(from any, event string, db int, key []byte, fields [][]byte) {
 	classes := e.cfg.Now().NotifyKeyspaceEvents
 	var list []byte

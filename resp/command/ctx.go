@@ -5,6 +5,7 @@ import (
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/feature"
 	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
@@ -114,6 +115,8 @@ type Host interface {
 	// DenialLog returns a function that adds a denial of the running call to ACL LOG and the audit log. It is for permissions that only
 	// the handler can check. Any goroutine may call the function, also after the client has left.
 	DenialLog(c *Ctx) func(Denial)
+	// FeatureLevel returns the level that limits the running call, for data that Command.Level cannot foresee.
+	FeatureLevel() feature.Level
 	// OverLink reports whether the running call came from an endpoint's link.
 	OverLink() bool
 	// Participates reports whether the running call is an owner's part of a cross-shard transaction.

@@ -10,7 +10,7 @@ const (
 	EventSubkeyspaceItem                                      // I
 	EventSubkeyspaceEvent                                     // V
 
-	// EventSubkeys are the channels that name hash fields.
+	// EventSubkeys are the channels that name hash fields and set members.
 	EventSubkeys = EventSubkeyspace | EventSubkeyevent | EventSubkeyspaceItem | EventSubkeyspaceEvent
 )
 
@@ -18,7 +18,7 @@ const (
 type EventDetail struct {
 	// Overwrote says that the events of NotifyOverwritten precede this one.
 	Overwrote bool
-	// Fields are the hash fields that the event concerns.
+	// Fields are the hash fields or set members that the event concerns.
 	Fields [][]byte
 }
 
@@ -46,9 +46,14 @@ func (c *Ctx) NoteField(field []byte) { c.Event.Fields = append(c.Event.Fields, 
 
 // NotifyFields publishes a hash event about the noted fields and the given ones.
 func (c *Ctx) NotifyFields(event string, key []byte, fields ...[]byte) {
+	c.NotifyElements(EventHash, event, key, fields...)
+}
+
+// NotifyElements is NotifyFields for an event of any class.
+func (c *Ctx) NotifyElements(class EventClass, event string, key []byte, fields ...[]byte) {
 	const keptFields = 1024
 	c.Event.Fields = append(c.Event.Fields, fields...)
-	c.Notify(EventHash, event, key)
+	c.Notify(class, event, key)
 	clear(c.Event.Fields) // they alias the request
 	c.Event.Fields = c.Event.Fields[:0]
 	if cap(c.Event.Fields) > keptFields {

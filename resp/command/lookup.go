@@ -55,7 +55,14 @@ func (c *Ctx) Hash(e store.Entry) value.HashView {
 	return value.HashOf(enc, payload, o, c.FieldTime())
 }
 
-// FieldTime is the time as of which the client sees the fields of hashes; 0: all are there.
+// Set is Hash for a set.
+func (c *Ctx) Set(e store.Entry) value.SetView {
+	s := value.SetOf(e.Content())
+	s.HideExpired(c.FieldTime())
+	return s
+}
+
+// FieldTime is the time as of which the client sees hash fields and set members; 0: all are there.
 func (c *Ctx) FieldTime() int64 {
 	if c.Txn.View() == store.ViewStream {
 		return 0

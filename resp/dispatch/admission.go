@@ -69,8 +69,8 @@ func (d *Dispatcher) SetProtectedMode(on bool) { d.gates.Set(GateProtected, on) 
 // SetFeatureLevel refuses the commands that need a higher level. The initial level is feature.Latest.
 func (d *Dispatcher) SetFeatureLevel(l feature.Level) { d.gates.SetLevel(l) }
 
-// featureLevel returns the level that limits the running call. The replication stream and the AOF are never refused.
-func (w *worker) featureLevel() feature.Level {
+// FeatureLevel returns the level that limits the running call. The replication stream and the AOF are never refused.
+func (w *worker) FeatureLevel() feature.Level {
 	if w.client.policy.anyFormat {
 		return feature.Latest
 	}

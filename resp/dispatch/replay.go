@@ -30,7 +30,7 @@ func (d *Dispatcher) NewReplayer() *Replayer {
 // Replay runs one command; encoded is argv in RESP. REQUIRES: it is called within Run, on the slots of the command's keys.
 func (r *Replayer) Replay(cmd *command.Command, argv [][]byte, encoded []byte) error {
 	w, ctx := r.w, &r.w.ctx
-	if err := cmd.RefuseAt(w.featureLevel()); err != "" { // a replica of this node might lose the value
+	if err := cmd.RefuseAt(w.FeatureLevel()); err != "" { // a replica of this node might lose the value
 		return err
 	}
 	db, off := w.txn.DB(), ctx.Effects.Off

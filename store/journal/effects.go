@@ -5,6 +5,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 // Effects holds the writes of one unit (a command, transaction or script) as RESP commands. It is reusable.
@@ -145,9 +146,9 @@ func (e *Effects) Shrink() {
 	}
 }
 
-var wordHDel = []byte("HDEL")
+var wordHDel, wordSRem = []byte("HDEL"), []byte("SREM")
 
-// AppendExpired adds deletions for the keys and hash fields that expired in t, regardless of Withhold.
+// AppendExpired adds deletions for the keys, hash fields and set members that expired in t, regardless of Withhold.
 // deletion is DEL or UNLINK.
 func (e *Effects) AppendExpired(t *store.Txn, deletion []byte) {
 	if e.Off {
@@ -157,6 +158,10 @@ func (e *Effects) AppendExpired(t *store.Txn, deletion []byte) {
 		e.AppendExcept(k.DB, 0, [][]byte{deletion, k.Key})
 	}
 	for _, n := range t.ExpiredFields() {
-		e.AppendExcept(n.DB, 0, append([][]byte{wordHDel, n.Key}, n.Fields...))
+		name := wordHDel
+		if n.Type == value.Set {
+			name = wordSRem
+		}
+		e.AppendExcept(n.DB, 0, append([][]byte{name, n.Key}, n.Fields...))
 	}
 }

@@ -326,7 +326,7 @@ func (a *AOF) cut(j *rewrite, st AOFSettings, next *aof.Log) (*snapshot.Snapshot
 		snap.Drop(refused)
 		return nil, o, refused
 	}
-	o.useDialect(a.o.ValkeyDialect, snap.MayHaveTimedFields())
+	o.useDialect(a.o.ValkeyDialect, snap.Content())
 	return snap, o, nil
 }
 

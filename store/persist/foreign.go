@@ -3,6 +3,7 @@ package persist
 import (
 	"fmt"
 
+	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/rdb"
 )
 
@@ -84,7 +85,18 @@ func (l *Loader) AdoptedValkey() bool { return l.valkey.Load() }
 
 // useDialect makes a file in the node's directory readable by Valkey, if valkey is set and returns true. A file without field expiry
 // keeps the version that both Redis and Valkey read.
-func (o *StreamOptions) useDialect(valkey func() bool, timedFields bool) {
+func (o *StreamOptions) useDialect(valkey func() bool, content store.Content) {
 	o.Info.ValkeyDialect = valkey != nil && valkey()
-	o.Valkey = o.Info.ValkeyDialect && timedFields
+	o.Valkey = o.Info.ValkeyDialect && content&store.ExpiringFields != 0
+}
+
+// versionFor returns the oldest RDB version that can hold content.
+func versionFor(content store.Content) int {
+	switch {
+	case content&store.ExpiringMembers != 0:
+		return rdb.VersionRedis812
+	case content&store.ExpiringFields != 0:
+		return rdb.VersionRedis74
+	}
+	return rdb.Version
 }

@@ -449,7 +449,7 @@ func (p *Saver) start(ctx context.Context, j *job) error {
 			Info: info, Libraries: libraries, Compress: st.Compress, Checksum: st.Checksum, Policy: st.Policy,
 			Pace: st.Pace,
 		}
-		o.useDialect(p.o.ValkeyDialect, snap.MayHaveTimedFields())
+		o.useDialect(p.o.ValkeyDialect, snap.Content())
 		return p.save(ctx, st, snap, background, o)
 	}
 	if background {
@@ -583,7 +583,7 @@ func WriteStream(ctx context.Context, dst io.Writer, snap *snapshot.Snapshot, in
 
 func writeRDB(ctx context.Context, out io.Writer, snap *snapshot.Snapshot, in *snapshot.Stream, o StreamOptions) (int64, error) {
 	w := rdb.NewWriter(out, rdb.WriterOptions{Compress: o.Compress, NoChecksum: !o.Checksum, Valkey: o.Valkey})
-	o.Info.TimedFields = snap.MayHaveTimedFields()
+	o.Info.Version = versionFor(snap.Content())
 	w.Begin(o.Info)
 	for _, code := range o.Libraries {
 		w.Function(code)

@@ -5,8 +5,12 @@ import "bytes"
 const (
 	magic = "REDIS"
 
-	// Version is what is written.
+	// Version is what is written, unless the data needs one of the following.
 	Version = 10
+	// VersionRedis74 has hash fields that expire.
+	VersionRedis74 = 12
+	// VersionRedis812 has set members that expire.
+	VersionRedis812 = 17
 
 	// The newest versions that are known: those of Redis 8.12 and Valkey 9.2.
 	newestRedis  = 17
@@ -97,7 +101,7 @@ const (
 	typeTemplateArray    = 31
 	typeTemplateArrayRef = 32
 
-	// The types of Redis 8.12, which are refused.
+	// The types of Redis 8.12. Only a special build has the rate limiter, which is refused.
 	typeBitmap        = 33
 	typeSetListpackEx = 34
 	typeSetTimed      = 35

@@ -39,22 +39,40 @@ func (v *Value) TimedFields() bool {
 func (v *Value) hash() value.HashView { return value.HashOf(v.Encoding, v.Payload, v.Object, 0) }
 
 func writeTimedPack(e *Encoder, v *Value) {
-	e.Uint64(uint64(v.hash().FirstExpiry()))
+	e.Uint64(uint64(value.NextFieldExpiry(v.Type, v.Encoding, v.Payload, nil)))
 	e.String(v.Payload)
 }
 
-// writeTimedHash writes times as what they are after the first one, and one more, since 0 is never.
+// elementTime writes an expiry time as what it is after the first one, and one more, since 0 is never.
+func (e *Encoder) elementTime(first, at int64) {
+	if at == 0 {
+		e.Len(0)
+	} else {
+		e.Len(uint64(at-first) + 1)
+	}
+}
+
+// elementTime reads what Encoder.elementTime writes.
+func (d *Decoder) elementTime(first uint64, element string) (int64, error) {
+	from := d.Offset()
+	after, err := d.Len()
+	if err != nil || after == 0 {
+		return 0, err
+	}
+	at := first + after - 1
+	if at < first || at > math.MaxInt64 || at == 0 {
+		return 0, d.Corrupt(from, "invalid %s expiry time", element)
+	}
+	return int64(at), nil
+}
+
 func writeTimedHash(e *Encoder, v *Value) {
 	h := v.hash()
 	first := h.FirstExpiry()
 	e.Uint64(uint64(first))
 	e.Len(uint64(h.Len()))
 	h.EachTimed(func(field, val []byte, at int64) bool {
-		if at == 0 {
-			e.Len(0)
-		} else {
-			e.Len(uint64(at-first) + 1)
-		}
+		e.elementTime(first, at)
 		e.String(field)
 		e.String(val)
 		return e.err == nil
@@ -108,7 +126,7 @@ func readHash(d *Decoder, rdbType byte, v *Value) error {
 		if n, ok := value.CheckPack(b); ok && n == 0 {
 			return errEmpty
 		}
-		if !value.CheckListpackEx(b) {
+		if !value.CheckListpackEx(value.Hash, b) {
 			return d.Corrupt(from, "Hash listpack integrity check failed.")
 		}
 		o, ok := value.FitHash(value.ListpackEx, b, d.limits)
@@ -180,13 +198,10 @@ func (d *Decoder) readFields(rdbType byte, v *Value) error {
 	expected := d.expected(n, d.limits.HashEntries)
 	for i := range n {
 		from := d.Offset()
-		after := uint64(0)
+		expiry := int64(0)
 		if timed {
-			if after, err = d.Len(); err != nil {
+			if expiry, err = d.elementTime(first, "hash field"); err != nil {
 				return err
-			}
-			if at := first + after - 1; after != 0 && (at < first || at > math.MaxInt64 || at == 0) {
-				return d.Corrupt(from, "invalid hash field expiry time")
 			}
 		}
 		field, err := d.String()
@@ -206,8 +221,8 @@ func (d *Decoder) readFields(rdbType byte, v *Value) error {
 		}
 		_, _, o := h.Result()
 		d.grown(o)
-		if after != 0 {
-			h.SetExpiry(d.element, int64(first+after-1))
+		if expiry != 0 {
+			h.SetExpiry(d.element, expiry)
 		}
 		if rdbType == TypeHashValkey {
 			at, err := d.Uint64()

@@ -39,6 +39,9 @@ func AppendPayload(dst []byte, v *Value, o WriterOptions) []byte {
 	if o.Valkey && e.value.TimedFields() {
 		return appendFooterOf(valkeyVersion, e.buf, from)
 	}
+	if e.value.TimedMembers() {
+		return appendFooterOf(VersionRedis812, e.buf, from)
+	}
 	return appendFooter(e.buf, from)
 }
 

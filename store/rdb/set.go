@@ -6,14 +6,36 @@ import "github.com/sextantdb/sextant/store/value"
 // they are written member by member, and become listpacks again when they are read.
 var setCodec = codec{
 	typ:   value.Set,
-	reads: []byte{TypeSet, TypeSetIntset, TypeSetListpack},
+	reads: []byte{TypeSet, TypeSetIntset, TypeSetListpack, typeSetListpackEx, typeSetTimed},
 	read:  readSet,
 	write: func(v *Value) (byte, func(*Encoder, *Value)) {
-		if v.Encoding == value.Intset && v.Object == nil {
+		switch {
+		case v.Encoding == value.Intset && v.Object == nil:
 			return TypeSetIntset, writeString
+		case v.TimedMembers() && v.Encoding == value.ListpackEx:
+			return typeSetListpackEx, writeTimedPack
+		case v.TimedMembers():
+			return typeSetTimed, writeTimedSet
 		}
 		return TypeSet, writeSet
 	},
+}
+
+// TimedMembers reports whether v is a set with a member that expires.
+func (v *Value) TimedMembers() bool {
+	return v.Type == value.Set && value.NextFieldExpiry(v.Type, v.Encoding, v.Payload, v.Object) != value.Never
+}
+
+func writeTimedSet(e *Encoder, v *Value) {
+	s := value.SetOf(v.Encoding, v.Payload, v.Object)
+	first := s.NextExpiry()
+	e.Uint64(uint64(first))
+	e.Len(uint64(s.Len()))
+	s.EachTimed(func(m []byte, at int64) bool {
+		e.elementTime(first, at)
+		e.String(m)
+		return e.err == nil
+	})
 }
 
 func writeSet(e *Encoder, v *Value) {
@@ -27,8 +49,15 @@ func writeSet(e *Encoder, v *Value) {
 
 func readSet(d *Decoder, rdbType byte, v *Value) error {
 	v.Type = value.Set
-	if rdbType == TypeSet {
-		return d.readMembers(v)
+	var first uint64 // the earliest expiry time
+	if rdbType == typeSetListpackEx || rdbType == typeSetTimed {
+		var err error
+		if first, err = d.Uint64(); err != nil {
+			return err
+		}
+	}
+	if rdbType == TypeSet || rdbType == typeSetTimed {
+		return d.readMembers(v, rdbType == typeSetTimed, first)
 	}
 	from := d.Offset()
 	b, err := d.String()
@@ -40,6 +69,9 @@ func readSet(d *Decoder, rdbType byte, v *Value) error {
 		enc, check, name = value.Intset, value.CheckIntset, "intset"
 	}
 	n, ok := check(b)
+	if rdbType == typeSetListpackEx && n > 0 {
+		enc, ok = value.ListpackEx, value.CheckListpackEx(value.Set, b)
+	}
 	switch {
 	case !ok:
 		return d.Corrupt(from, "Set %s integrity check failed.", name)
@@ -53,8 +85,8 @@ func readSet(d *Decoder, rdbType byte, v *Value) error {
 	return v.compactOr(enc, b, o)
 }
 
-// readMembers reads a set that was written member by member.
-func (d *Decoder) readMembers(v *Value) error {
+// readMembers reads a set that was written member by member, with times relative to first if it is timed.
+func (d *Decoder) readMembers(v *Value, timed bool, first uint64) error {
 	from := d.Offset()
 	n, err := d.Len()
 	if err != nil {
@@ -66,11 +98,23 @@ func (d *Decoder) readMembers(v *Value) error {
 	s := value.NewSetLoader(d.build, d.expected(n, max(d.limits.SetIntset, d.limits.SetEntries)), &d.limits)
 	for range n {
 		at := d.Offset()
+		expiry := int64(0)
+		if timed {
+			if expiry, err = d.elementTime(first, "set member"); err != nil {
+				return err
+			}
+		}
 		m, err := d.String()
 		if err != nil {
 			return err
 		}
-		if !s.Load(m) {
+		var added bool
+		if timed {
+			added = s.LoadExpiring(m, expiry)
+		} else {
+			added = s.Load(m)
+		}
+		if !added {
 			return d.Corrupt(at, "a set with the same member twice")
 		}
 		if d.stage.Pool != nil || d.canceled != nil {

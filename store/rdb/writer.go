@@ -1,6 +1,7 @@
 package rdb
 
 import (
+	"fmt"
 	"io"
 	"strconv"
 
@@ -12,7 +13,8 @@ type Info struct {
 	CreatedUnix int64 // seconds
 	UsedMemory  int64
 	AOFBase     bool // the file is the base of an append-only file
-	TimedFields bool // there may be hashes with fields that expire: who cannot read those is to refuse the whole file
+	// Version, if above the package's, is the one that the data needs. An older reader then refuses the whole file.
+	Version int
 
 	// Replication, when set, lets whoever loads the file continue with a partial sync.
 	Replication *Replication
@@ -73,13 +75,10 @@ func (w *Writer) Bytes() int64 { return w.e.passed + int64(len(w.e.buf)) }
 
 // Begin writes the file's head and where it comes from.
 func (w *Writer) Begin(in Info) {
-	switch {
-	case w.valkey:
+	if w.valkey {
 		w.e.Raw([]byte(valkeyMagic + "080"))
-	case in.TimedFields:
-		w.e.Raw([]byte(magic + "0012"))
-	default:
-		w.e.Raw([]byte(magic + "0010"))
+	} else {
+		w.e.Raw(fmt.Appendf(nil, "%s%04d", magic, max(in.Version, Version)))
 	}
 	w.Aux("redis-ver", ClaimedVersion)
 	w.auxInt("redis-bits", 32<<(^uint(0)>>63))

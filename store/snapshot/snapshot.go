@@ -171,8 +171,8 @@ type shard struct {
 func (sp *Snapshot) Keys(db int) int64    { return sp.sn.Keys(db) }
 func (sp *Snapshot) Expires(db int) int64 { return sp.sn.Expires(db) }
 
-// MayHaveTimedFields reports whether there may be a hash in it with a field that expires.
-func (sp *Snapshot) MayHaveTimedFields() bool { return sp.sn.MayHaveTimedFields() }
+// Content is what the store may have held at the cut.
+func (sp *Snapshot) Content() store.Content { return sp.sn.Content() }
 
 // Progress is how far a snapshot is.
 type Progress struct {

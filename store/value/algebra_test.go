@@ -106,7 +106,7 @@ func TestSetExpiringMatchesSetAndSetExpiry(t *testing.T) {
 			gotEncoding, gotPayload, _ := got.Result()
 			require.Equal(t, wantEncoding, gotEncoding, "seed %d", seed)
 			require.Equal(t, wantPayload, gotPayload, "seed %d", seed)
-			require.True(t, !gotEncoding.HasFieldTimes() || value.CheckListpackEx(gotPayload), "seed %d", seed)
+			require.True(t, !gotEncoding.HasFieldTimes() || value.CheckListpackEx(value.Hash, gotPayload), "seed %d", seed)
 			gotAt, _ := got.ExpiresAt(field)
 			require.Equal(t, at, gotAt, "seed %d", seed)
 		}

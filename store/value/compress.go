@@ -27,12 +27,15 @@ func Flatten(dst []byte, o Object) (enc Encoding, payload []byte, ok bool) {
 		return j.Encoding(), payload, ok
 	}
 	t := o.(*table)
-	e := HashEdit{HashView: HashView{p: listpack.New(dst[:0])}}
+	e := HashEdit{HashView: HashView{p: listpack.New(dst[:0]), timed: true, bare: !t.hasValues()}}
 	if t.firstTime() != 0 {
 		size := len(e.p) // without the times, so that gaining or losing them does not change the result
 		t.eachTimed(func(field, val []byte, at int64) bool {
 			e.insert(field, val, at)
-			size += listpack.EntryBytes(field) + listpack.EntryBytes(val)
+			size += listpack.EntryBytes(field)
+			if t.hasValues() {
+				size += listpack.EntryBytes(val)
+			}
 			return true
 		})
 		return PackedTableEx, e.p, size <= packedTableBytes

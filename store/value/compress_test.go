@@ -25,7 +25,7 @@ func TestFieldTimesDoNotDecideWhetherAHashFlattens(t *testing.T) {
 			e.SetExpiry(fmt.Append(nil, "f", i), firstTime+int64(i*7%fields))
 			enc, timed, ok := Flatten(nil, o)
 			require.Equal(t, flattens, ok, "%d bytes of padding and %d times", padding, i+1)
-			require.True(t, CheckListpackEx(timed))
+			require.True(t, CheckListpackEx(Hash, timed))
 			require.EqualValues(t, firstTime, NextFieldExpiry(Hash, enc, timed, nil))
 		}
 	}

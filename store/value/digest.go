@@ -46,20 +46,28 @@ func (d *Digest) Mix(data []byte) {
 func (d *Digest) MixValue(v *Value) {
 	desc := v.Type.descriptor()
 	d.Mix(binary.BigEndian.AppendUint32(nil, desc.redisType))
-	desc.digest(v, &redisDigester{value: d, target: d})
+	desc.digest(v, &redisDigester{typ: v.Type, value: d, target: d})
 }
 
 type redisDigester struct {
+	typ     Type
 	value   *Digest
 	element Digest
 	target  *Digest // &element between begin and end, otherwise value
 }
 
 func (r *redisDigester) add(b []byte)       { r.target.Mix(b) }
-func (r *redisDigester) addExpiry(int64)    { r.target.Xor([]byte("!!hexpire!!")) }
 func (r *redisDigester) addMember(b []byte) { r.value.Xor(b) }
 func (r *redisDigester) begin()             { r.element, r.target = Digest{}, &r.element }
 func (r *redisDigester) exact() bool        { return false }
+
+func (r *redisDigester) addExpiry(int64) {
+	if r.typ == Set {
+		r.target.Xor([]byte("!!sexpire!!"))
+	} else {
+		r.target.Xor([]byte("!!hexpire!!"))
+	}
+}
 
 func (r *redisDigester) end() {
 	r.value.Xor(r.element[:])

@@ -28,6 +28,7 @@ type HashView struct {
 	p     listpack.Pack
 	t     *table
 	timed bool  // p has the layout of ListpackEx
+	bare  bool  // and no values, because it is a set's; see set_expiry.go
 	now   int64 // fields whose time was before are not shown
 }
 
@@ -42,10 +43,18 @@ func HashOf(enc Encoding, payload []byte, o Object, now int64) HashView {
 
 // stride is how many elements of the listpack a field takes.
 func (h *HashView) stride() int {
-	if h.timed {
+	if h.timed && !h.bare {
 		return 3
 	}
 	return 2
+}
+
+// timePlace is the position of the time of the field at i in a ListpackEx.
+func (h *HashView) timePlace(i int) int {
+	if h.bare {
+		return h.p.Next(i)
+	}
+	return h.p.Next(h.p.Next(i))
 }
 
 // gone reports whether a field with that time is not shown.
@@ -82,7 +91,7 @@ func (h *HashView) nextExpiry() int64 {
 	case h.t != nil && h.t.firstTime() != 0:
 		return h.t.firstTime()
 	case h.t == nil && h.timed && h.p.First() != h.p.End():
-		if at := h.p.Get(h.p.Next(h.p.Next(h.p.First()))).Int; at != 0 {
+		if at := h.timeAt(h.p.First()); at != 0 {
 			return at
 		}
 	}
@@ -213,7 +222,7 @@ func (h *HashView) timeAt(i int) int64 {
 	if !h.timed {
 		return 0
 	}
-	return h.p.Get(h.p.Next(h.p.Next(i))).Int
+	return h.p.Get(h.timePlace(i)).Int
 }
 
 // Each visits all fields until fn returns false. The bytes are valid during the call.
@@ -259,12 +268,14 @@ func (h HashView) each(fn func(field, val []byte, at int64) bool) {
 		next := h.p.Next(i)
 		if at := h.timeAt(i); !h.gone(at) {
 			field, d1 = textOf(h.p.Get(i), d1)
-			val, d2 = textOf(h.p.Get(next), d2)
+			if !h.bare {
+				val, d2 = textOf(h.p.Get(next), d2)
+			}
 			if !fn(field, val, at) {
 				return
 			}
 		}
-		if i = h.p.Next(next); h.timed {
+		if i = h.p.Next(next); h.timed && !h.bare {
 			i = h.p.Next(i)
 		}
 	}
@@ -446,8 +457,12 @@ func (e *HashEdit) SetExpiry(field []byte, at int64) {
 		}
 		e.addTimes()
 	}
-	i := e.findAny(field)
-	ti := e.p.Next(e.p.Next(i))
+	e.retime(e.findAny(field), at)
+}
+
+// retime sets the time of the field at position i of a ListpackEx.
+func (e *HashEdit) retime(i int, at int64) {
+	ti := e.timePlace(i)
 	if e.p.Get(ti).Int == at {
 		return
 	}
@@ -460,7 +475,9 @@ func (e *HashEdit) SetExpiry(field []byte, at int64) {
 func (e *HashEdit) insert(field, val []byte, at int64) {
 	i := e.placeOf(at)
 	e.p = e.p.InsertInt(i, at)
-	e.p = e.p.Insert(i, val)
+	if !e.bare {
+		e.p = e.p.Insert(i, val)
+	}
 	e.p = e.p.Insert(i, field)
 }
 
@@ -474,12 +491,14 @@ func (e *HashEdit) placeOf(at int64) int {
 	if e.p.Get(e.p.Prev(end)).Int != 0 {
 		i := end
 		for i != first && e.p.Get(e.p.Prev(i)).Int > at {
-			i = e.p.Prev(e.p.Prev(e.p.Prev(i)))
+			for range e.stride() {
+				i = e.p.Prev(i)
+			}
 		}
 		return i
 	}
 	for i := first; ; {
-		time := e.p.Next(e.p.Next(i))
+		time := e.timePlace(i)
 		if has := e.p.Get(time).Int; has == 0 || has > at {
 			return i
 		}
@@ -518,20 +537,19 @@ func (e *HashEdit) RemoveDue(now int64, limit int, fn func(field []byte)) (n int
 	if e.t != nil {
 		return e.t.removeDue(now, limit, fn)
 	}
-	for e.timed && e.p.First() != e.p.End() {
-		i := e.p.First()
-		if at := e.timeAt(i); at == 0 || at >= now {
+	if !e.timed {
+		return 0, false
+	}
+	var digits [20]byte
+	for i := e.p.First(); i != e.p.End() && expired(e.timeAt(i), now); i = e.p.Next(e.timePlace(i)) {
+		if more = n == limit; more {
 			break
 		}
-		if n == limit {
-			return n, true
-		}
-		var digits [20]byte
 		fn(e.p.Get(i).Bytes(digits[:]))
-		e.p = e.p.Delete(i, 3)
 		n++
 	}
-	return n, false
+	e.p = e.p.Delete(e.p.First(), n*e.stride())
+	return n, more
 }
 
 func (e *HashEdit) convert() {
@@ -568,29 +586,29 @@ func (e *HashEdit) Result() (enc Encoding, payload []byte, o Object) {
 // Scratch is the memory given to EditHash, perhaps grown, for the next edit.
 func (e *HashEdit) Scratch() []byte { return e.p }
 
-// NextFieldExpiry is HashView.NextExpiry of any value: Never for what is no hash.
+// NextFieldExpiry is HashView.NextExpiry of any value: Never for what is neither a hash nor a set.
 func NextFieldExpiry(typ Type, enc Encoding, payload []byte, o Object) int64 {
-	if typ != Hash || o == nil && !enc.HasFieldTimes() {
+	if !typ.HasExpiringElements() || o == nil && !enc.HasFieldTimes() {
 		return Never
 	}
 	if o != nil {
 		return cmp.Or(o.(*table).firstTime(), Never)
 	}
-	h := HashView{p: payload, timed: true}
+	h := HashView{p: payload, timed: true, bare: typ == Set}
 	return h.nextExpiry()
 }
 
-// CheckListpackEx reports whether a listpack from outside is a hash with times: fields, values
-// and times in turn, in the order of times. Fields may occur twice; see FitHash.
-func CheckListpackEx(payload []byte) bool {
+// CheckListpackEx reports whether a listpack from outside is a hash or set with times: fields, values (in a hash)
+// and times in turn, in the order of times. Fields may occur twice; see FitHash and FitSet.
+func CheckListpackEx(typ Type, payload []byte) bool {
+	h := elementsOf(typ, ListpackEx, payload, nil)
 	n, ok := CheckPack(payload)
-	if !ok || n == 0 || n%3 != 0 {
+	if !ok || n == 0 || n%h.stride() != 0 {
 		return false
 	}
-	h := HashOf(ListpackEx, payload, nil, 0)
 	last := int64(1)
 	for i, end := h.p.First(), h.p.End(); i != end; {
-		ti := h.p.Next(h.p.Next(i))
+		ti := h.timePlace(i)
 		v := h.p.Get(ti)
 		switch {
 		case !v.IsInt() || v.Int < 0:

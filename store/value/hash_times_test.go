@@ -130,7 +130,7 @@ func TestHashTimesModel(t *testing.T) {
 			if step%20 == 0 {
 				check(value.HashOf(k.enc, k.payload, k.o, 0), model, 0)
 				if k.enc == value.ListpackEx && len(model) > 0 {
-					require.True(t, value.CheckListpackEx(k.payload))
+					require.True(t, value.CheckListpackEx(value.Hash, k.payload))
 				}
 			}
 			if step%400 == 399 && k.o != nil {

@@ -42,8 +42,18 @@ func (s *SetLoader) Load(member []byte) bool {
 	if s.p == nil {
 		return s.Add(member)
 	}
-	s.appendMember(member)
+	s.addToPack(member, 0)
 	return true
+}
+
+// LoadExpiring is Load for a set that is a table from the start, as in Redis. at is the member's expiry time, or 0. Do not mix the two.
+func (s *SetLoader) LoadExpiring(member []byte, at int64) bool {
+	s.added++
+	if s.added == 1 {
+		s.t = newReservedTable(Set, s.expected, len(member))
+	}
+	_, added := s.t.putMember(member, at)
+	return added
 }
 
 // Distinct reports whether all members differed. The set must not be used otherwise.

@@ -30,9 +30,12 @@ type SetProbe struct {
 // Init prepares a zero probe for looking up the members of walked in other.
 func (p *SetProbe) Init(walked, other SetView) {
 	p.other = other
+	if walked.Hides() || other.Hides() {
+		return
+	}
 	switch n := other.Len(); {
 	case other.p != nil && min(n, walked.Len()) >= indexMin:
-		p.index.Build(other.p, n, 1)
+		p.index.Build(other.p, n, other.stride())
 	case other.t != nil && walked.t != nil && n <= joinRatio*walked.t.n:
 		p.walked = walked.t
 	}

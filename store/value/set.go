@@ -11,7 +11,8 @@ import (
 )
 
 // A set is members: an intset while all are integers and not too many, a listpack while there
-// are few and short ones (Limits), else a PackedTable or an Object of encoding Hashtable.
+// are few and short ones (Limits), else a PackedTable or an Object of encoding Hashtable. For members
+// that expire, see set_expiry.go.
 
 // SetView is a set for reading. It aliases what it was made of.
 type SetView struct {
@@ -19,11 +20,13 @@ type SetView struct {
 	p    listpack.Pack
 	t    *table
 
-	packedTable bool // p has the encoding PackedTable
+	packedTable bool  // p has the encoding PackedTable or PackedTableEx
+	timed       bool  // p has the layout of ListpackEx
+	now         int64 // if not 0, some members expired before it, and are hidden
 }
 
-// SetOf is the set of an entry: o if it is not nil, else the payload in encoding enc, Intset,
-// Listpack or PackedTable. The zero SetView is empty.
+// SetOf is the set of an entry: o if it is not nil, else the payload in encoding enc. It shows
+// expired members too; see HideExpired. The zero SetView is empty.
 func SetOf(enc Encoding, payload []byte, o Object) SetView {
 	switch {
 	case o != nil:
@@ -33,7 +36,7 @@ func SetOf(enc Encoding, payload []byte, o Object) SetView {
 	case enc == Intset:
 		return SetView{ints: payload}
 	}
-	return SetView{p: payload, packedTable: enc == PackedTable}
+	return SetView{p: payload, packedTable: enc.Reported() == Hashtable, timed: enc.HasFieldTimes()}
 }
 
 // Encoding is how the set is kept.
@@ -41,6 +44,10 @@ func (s SetView) Encoding() Encoding {
 	switch {
 	case s.t != nil:
 		return Hashtable
+	case s.packedTable && s.timed:
+		return PackedTableEx
+	case s.timed:
+		return ListpackEx
 	case s.packedTable:
 		return PackedTable
 	case s.p != nil:
@@ -52,6 +59,8 @@ func (s SetView) Encoding() Encoding {
 // Len is the number of members.
 func (s SetView) Len() int {
 	switch {
+	case s.viaHash():
+		return s.asHash().Len()
 	case s.t != nil:
 		return s.t.n
 	case s.p != nil:
@@ -66,8 +75,10 @@ func (s SetView) Len() int {
 func (s SetView) Has(m []byte) bool {
 	switch {
 	case s.t != nil:
-		_, _, ok := s.t.get(m)
-		return ok
+		_, at, ok := s.t.get(m)
+		return ok && !expired(at, s.now)
+	case s.timed:
+		return s.asHash().Has(m)
 	case s.p != nil:
 		return s.p.Find(s.p.First(), m, 0) >= 0
 	case s.ints != nil:
@@ -80,6 +91,8 @@ func (s SetView) Has(m []byte) bool {
 // Each visits all members until fn returns false. The bytes are valid during the call.
 func (s SetView) Each(fn func(m []byte) bool) {
 	switch {
+	case s.viaHash():
+		s.asHash().each(func(m, _ []byte, _ int64) bool { return fn(m) })
 	case s.t != nil:
 		s.t.each(func(m, _ []byte) bool { return fn(m) })
 	case s.p != nil:
@@ -100,6 +113,9 @@ func (s *SetView) Int(i int) int64 { return s.ints.At(i) }
 // Random is one member, each with the same chance, in scratch (20 bytes) if it is kept as a
 // number. rnd gives 64 random bits. REQUIRES: Len() > 0.
 func (s SetView) Random(rnd func() uint64, scratch []byte) []byte {
+	if s.viaHash() {
+		return s.randomTimed(rnd)
+	}
 	if s.t != nil {
 		m, _ := s.t.random(rnd)
 		return m
@@ -115,7 +131,11 @@ func (s SetView) Random(rnd func() uint64, scratch []byte) []byte {
 // compact set at once. Every member that is there from the first call to the last is visited.
 func (s SetView) Scan(cursor uint64, count int, fn func(m []byte)) uint64 {
 	if s.t != nil {
-		return s.t.scan(cursor, count, func(m, _ []byte, _ int64) { fn(m) })
+		return s.t.scan(cursor, count, func(m, _ []byte, at int64) {
+			if !expired(at, s.now) {
+				fn(m)
+			}
+		})
 	}
 	s.Each(func(m []byte) bool { fn(m); return true })
 	return 0
@@ -168,7 +188,7 @@ func (e *SetEdit) Begin(enc Encoding) {
 	if enc == Intset {
 		e.ints = intset.New(e.scratch)
 	} else {
-		e.p = listpack.New(e.scratch)
+		e.p, e.timed = listpack.New(e.scratch), enc == ListpackEx
 	}
 }
 
@@ -181,10 +201,10 @@ func (e *SetEdit) Add(m []byte) bool {
 	case e.t != nil:
 		return e.t.set(m, nil)
 	case e.p != nil:
-		if e.p.Find(e.p.First(), m, 0) >= 0 {
+		if e.find(m) >= 0 {
 			return false
 		}
-		e.appendMember(m)
+		e.addToPack(m, 0)
 		return true
 	}
 	if n, ok := ParseInt(m); ok {
@@ -210,15 +230,20 @@ func (e *SetEdit) Add(m []byte) bool {
 	return e.t.set(m, nil)
 }
 
-// appendMember adds a new member to a listpack, which may become a table.
-func (e *SetEdit) appendMember(m []byte) {
+// addToPack adds a new member that expires at a time, or 0, to a listpack, which may become a table.
+func (e *SetEdit) addToPack(m []byte, at int64) {
 	e.packedTable = e.packedTable || len(m) > e.limits.SetValue
-	if e.fitsListpack(e.p.Len()+1, len(e.p)+len(m)) {
+	switch {
+	case !e.fitsListpack(e.p.Len()/e.stride()+1, len(e.p)+len(m)):
+		e.convert()
+		e.t.putMember(m, at)
+	case e.timed:
+		h := HashEdit{HashView: e.asHash()}
+		h.insert(m, nil, at)
+		e.p = h.p
+	default:
 		e.p = e.p.Append(m)
-		return
 	}
-	e.convert()
-	e.t.set(m, nil)
 }
 
 // fitsListpack reports whether n members of size bytes in total may be stored in a listpack.
@@ -242,9 +267,9 @@ func (e *SetEdit) Remove(m []byte) bool {
 	case e.t != nil:
 		return e.t.remove(m)
 	case e.p != nil:
-		at := e.p.Find(e.p.First(), m, 0)
+		at := e.find(m)
 		if at >= 0 {
-			e.p = e.p.Delete(at, 1)
+			e.p = e.p.Delete(at, e.stride())
 		}
 		return at >= 0
 	case e.ints != nil:
@@ -264,7 +289,7 @@ func (e *SetEdit) convert() {
 	} else {
 		t = newTable(Set)
 	}
-	e.Each(func(m []byte) bool { t.set(m, nil); return true })
+	e.EachTimed(func(m []byte, at int64) bool { t.putMember(m, at); return true })
 	e.SetView = SetView{t: t}
 }
 
@@ -314,20 +339,20 @@ func (e *SetEdit) Scratch() []byte {
 }
 
 // FitSet makes a compact set that came from outside into an Object if it is beyond the limits.
-// ok is false when a member occurs twice. REQUIRES: CheckPack or CheckIntset.
+// ok is false when a member occurs twice. REQUIRES: CheckPack, CheckListpackEx or CheckIntset.
 func FitSet(enc Encoding, payload []byte, l Limits) (o Object, ok bool) {
 	s := SetOf(enc, payload, nil)
 	if enc == Intset && s.Len() <= l.SetIntset {
 		return nil, true // sorted: no member is there twice
 	}
-	fits := enc == Listpack && s.Len() <= l.SetEntries
+	fits := enc != Intset && s.Len() <= l.SetEntries
 	if fits && s.p.Within(l.SetValue) {
-		return nil, packDistinct(payload, s.Len(), 1)
+		return nil, packDistinct(payload, s.Len(), s.stride())
 	}
 	t := newTable(Set)
-	s.Each(func(m []byte) bool {
+	s.EachTimed(func(m []byte, at int64) bool {
 		fits = fits && len(m) <= l.SetValue
-		t.set(m, nil)
+		t.putMember(m, at)
 		return true
 	})
 	switch {

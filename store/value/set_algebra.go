@@ -2,7 +2,8 @@ package value
 
 import "github.com/sextantdb/sextant/store/value/internal/intset"
 
-// This file builds the results of set algebra in bulk. They have the encoding that adding each member would give.
+// This file builds the results of set algebra in bulk. They have the encoding that adding each member would give, and no
+// expiry times.
 
 // stackInts is the default of set-max-intset-entries. Buffers of this size stay on the stack.
 const stackInts = 512
@@ -24,7 +25,7 @@ func intBuffer(n int) []int64 {
 // Filter makes the set the members of s for which keep reports true. It calls keep once for each member, in the order of
 // Each. REQUIRES: the set is new, and Begin was called.
 func (e *SetEdit) Filter(s SetView, keep func(member []byte) bool) {
-	if compactMax := max(e.limits.SetEntries, e.limits.SetIntset); s.t != nil && s.Len() > compactMax {
+	if compactMax := max(e.limits.SetEntries, e.limits.SetIntset); s.t != nil && !s.Hides() && s.Len() > compactMax {
 		s = (SetView{t: s.t.filter(keep)})
 		if s.Len() > compactMax {
 			e.SetView = s
@@ -36,7 +37,7 @@ func (e *SetEdit) Filter(s SetView, keep func(member []byte) bool) {
 		switch {
 		case !keep(m):
 		case e.p != nil: // the members of s are distinct, so there is no need to search
-			e.appendMember(m)
+			e.addToPack(m, 0)
 		default:
 			e.Add(m)
 		}

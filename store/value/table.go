@@ -189,7 +189,7 @@ func (t *table) get(key []byte) (val []byte, at int64, ok bool) {
 		return nil, 0, false
 	}
 	if !t.hasValues() {
-		return nil, 0, true
+		return nil, c.time(int(c.offs()[i])), true
 	}
 	v, _ := c.str(end)
 	return v, c.time(int(c.offs()[i])), true
@@ -241,15 +241,20 @@ func (t *table) set(key, val []byte) bool {
 		}
 		return false
 	}
+	t.insert(h, c, key, val, 0)
+	return true
+}
+
+// insert adds an item that expires at a time, 0 for never. REQUIRES: c is the chunk of h, and does not have key.
+func (t *table) insert(h uint64, c chunk, key, val []byte, at int64) {
 	for c.full() {
 		t.split(h)
 		c = t.at(h)
 	}
 	c = t.writable(c)
-	t.addItem(&c, h, key, val)
+	t.addItem(&c, h, key, val, at)
 	t.place(h, c)
 	t.n++
-	return true
 }
 
 func (t *table) replace(h uint64, c chunk, i int, val []byte) {
@@ -495,13 +500,8 @@ func (t *table) each(fn func(key, val []byte) bool) bool {
 func (t *table) eachTimed(fn func(key, val []byte, at int64) bool) bool {
 	return t.eachChunk(func(c chunk) bool {
 		for _, off := range c.offs() {
-			key, end := c.str(int(off))
-			at := c.time(int(off))
-			if at != 0 {
-				end += timeBytes
-			}
-			val, _ := c.str(end)
-			if !fn(key, val, at) {
+			key, val := c.item(int(off), t.hasValues())
+			if !fn(key, val, c.time(int(off))) {
 				return false
 			}
 		}
@@ -624,9 +624,9 @@ func (t *table) scan(cursor uint64, count int, fn func(key, val []byte, at int64
 			}
 			count--
 			var val []byte
-			at := int64(0)
+			at := c.time(int(off))
 			if t.hasValues() {
-				if at = c.time(int(off)); at != 0 {
+				if at != 0 {
 					end += timeBytes
 				}
 				val, _ = c.str(end)

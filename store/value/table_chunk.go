@@ -278,15 +278,25 @@ func (t *table) dropStr(c *chunk, at int) int {
 }
 
 // addItem adds an item. REQUIRES: c is not full and has no such key.
-func (t *table) addItem(c *chunk, h uint64, key, val []byte) {
+func (t *table) addItem(c *chunk, h uint64, key, val []byte, at int64) {
 	size := storedBytes(key)
 	if t.hasValues() {
 		size += storedBytes(val)
 	}
+	if at != 0 {
+		size += timeBytes
+	}
 	if c.n == c.rows || int(c.used)+size > c.room() {
 		t.reallocate(c, int(c.n)+1, int(c.used)+size)
 	}
-	if rest := t.putStr(c, c.begin(c.tag(h), size), key); t.hasValues() {
+	item := c.begin(c.tag(h), size)
+	rest := t.putStr(c, item, key)
+	if at != 0 {
+		item[0] |= timed
+		binary.LittleEndian.PutUint64(rest, uint64(at))
+		rest, c.next = rest[timeBytes:], earlier(c.next, at)
+	}
+	if t.hasValues() {
 		t.putStr(c, rest, val)
 	}
 }

@@ -80,6 +80,24 @@ func (t *table) setTime(key []byte, at int64) {
 	}
 }
 
+// putMember adds a member to a set if it is new, and sets its expiry time. It returns the previous time.
+func (t *table) putMember(member []byte, at int64) (was int64, added bool) {
+	h := hashOf(member)
+	c := t.at(h)
+	i, _ := c.find(h, member)
+	if i < 0 {
+		t.insert(h, c, member, nil, at)
+		return 0, true
+	}
+	was = c.time(int(c.offs()[i]))
+	if was != at {
+		c = t.writable(c)
+		t.setItemTime(&c, i, at)
+		t.place(h, c)
+	}
+	return was, false
+}
+
 // removeDue removes at most limit items that expired before now, passing their keys to fn. more reports that some are left.
 func (t *table) removeDue(now int64, limit int, fn func(key []byte)) (n int, more bool) {
 	for ; n < limit && expired(t.firstTime(), now); n++ {

@@ -36,6 +36,9 @@ func (t Type) String() string {
 	return descriptors[t].Name
 }
 
+// HasExpiringElements reports whether the elements of a value can have their own expiry times.
+func (t Type) HasExpiringElements() bool { return t == Hash || t == Set }
+
 // ParseType reads a TYPE name in any letter case (SCAN … TYPE name).
 func ParseType(s []byte) (Type, bool) {
 	for t, d := range descriptors {
@@ -59,7 +62,7 @@ const (
 	Hashtable                      // a large set or hash
 	Skiplist                       // a large zset
 	StreamEncoding                 // every stream
-	ListpackEx                     // a small hash with fields that expire: one compact byte string
+	ListpackEx                     // a small hash or set with elements that expire: one compact byte string
 
 	// PackedTable is a set or hash with a few members, some of which exceed the length limit of Listpack. Redis converts
 	// such a value to a hash table, so clients and RDB files see Hashtable. In memory it remains a listpack, because the

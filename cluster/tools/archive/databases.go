@@ -72,7 +72,7 @@ func (c *Contents) ExtractDatabase(ctx context.Context, db int, path string) (*C
 		return nil, err
 	}
 	w := rdb.NewWriter(f, rdb.WriterOptions{Compress: true})
-	w.Begin(rdb.Info{CreatedUnix: time.Now().Unix(), TimedFields: true})
+	w.Begin(rdb.Info{CreatedUnix: time.Now().Unix(), Version: rdb.VersionRedis812})
 	w.Select(db, 0, 0)
 	err = c.EachKey(ctx, func(_ slot.Slot, rec *rdb.Record) error {
 		if rec.DB == db {

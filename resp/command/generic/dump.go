@@ -10,6 +10,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/feature"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -222,6 +223,9 @@ func (f family) restoreValue(c *command.Ctx) {
 			f.Refused(err)
 		}
 		c.Fail(resp.ErrBadDataFormat)
+		return
+	case v.TimedMembers() && c.Host.FeatureLevel() < feature.Release012:
+		c.Fail(command.ErrFeatureLevel)
 		return
 	}
 	mortal := at != 0

@@ -55,7 +55,7 @@ func replayEvents(c *command.Ctx, key []byte, words [][]byte) {
 		case class == command.EventOverwritten: // only the owner knows whether the type has changed
 			c.NotifyOverwritten(key)
 		case len(fields) > 0:
-			c.NotifyFields(event, key, fields...)
+			c.NotifyElements(class, event, key, fields...)
 		default:
 			c.Notify(class, event, key)
 		}

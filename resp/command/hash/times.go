@@ -3,10 +3,10 @@ package hash
 import (
 	"math"
 	"slices"
-	"strconv"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/internal/expiry"
 	"github.com/sextantdb/sextant/store"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -20,34 +20,6 @@ var (
 	wordHDel       = []byte("HDEL")
 	wordFields     = []byte("FIELDS")
 )
-
-// maxFieldTime is the last time, in ms, that Redis lets a field expire at.
-const maxFieldTime = 1<<46 - 2
-
-// What HEXPIRE, HPERSIST and HTTL answer for a field.
-const (
-	noField = -2
-	noTime  = -1
-	refused = 0 // the condition was not met
-	done    = 1
-	deleted = 2 // the time had come already
-)
-
-// fieldTime reads argv[i] as a time in units of unit ms from base.
-func fieldTime(c *command.Ctx, i int, base, unit int64) (at int64, ok bool) {
-	if at, ok = c.Int(i); !ok {
-		return 0, false
-	}
-	switch {
-	case at < 0:
-		c.Fail(resp.ErrFieldTimeNegative)
-		return 0, false
-	case at > maxFieldTime/unit || at*unit > maxFieldTime-base:
-		c.Fail(resp.ErrInvalidExpire(c.Cmd.LowerName()))
-		return 0, false
-	}
-	return at*unit + base, true
-}
 
 // fieldsAt reads "FIELDS numfields field..." from argv[i:]; each field is a word, or with pairs
 // two. badCount is the error for a count that is none.
@@ -72,14 +44,6 @@ func fieldsAt(c *command.Ctx, i int, badCount resp.Error) (fields [][]byte, ok b
 	return fields, true
 }
 
-// answerAll answers n for every field: there is no hash.
-func answerAll(c *command.Ctx, fields [][]byte, n int64) {
-	c.Out.Array(len(fields))
-	for range fields {
-		c.Out.Int(n)
-	}
-}
-
 func (f family) hexpire(c *command.Ctx)    { f.expire(c, c.Txn.Now(), 1000) }
 func (f family) hpexpire(c *command.Ctx)   { f.expire(c, c.Txn.Now(), 1) }
 func (f family) hexpireat(c *command.Ctx)  { f.expire(c, 0, 1000) }
@@ -92,11 +56,10 @@ func (f family) expire(c *command.Ctx, base, unit int64) {
 	if !ok {
 		return
 	}
-	at, ok := fieldTime(c, 2, base, unit)
+	at, ok := expiry.Time(c, 2, base, unit)
 	if !ok {
 		return
 	}
-	at = max(at, 1) // 0 would be never
 	i := 3
 	var d command.ExpiryCondition
 	if d.Take(c.Argv[3]) {
@@ -110,7 +73,7 @@ func (f family) expire(c *command.Ctx, base, unit int64) {
 		return
 	}
 	if !found {
-		answerAll(c, fields, noField)
+		expiry.AnswerMissing(c, fields)
 		return
 	}
 	t := timing{f: f, c: c, key: key, entry: entry, h: h, at: at}
@@ -119,17 +82,17 @@ func (f family) expire(c *command.Ctx, base, unit int64) {
 		has, there := t.h.ExpiresAtFrom(&t.cursor, field)
 		switch {
 		case !there:
-			c.Out.Int(noField)
+			c.Out.Int(expiry.Missing)
 		case !d.Allows(has == 0, has, at):
-			c.Out.Int(refused)
+			c.Out.Int(expiry.Refused)
 		case has == at && !c.ExpiresAtOnce(at):
 			t.begin()
 			t.noteTimed(fields[i:])
-			c.Out.Int(done)
+			c.Out.Int(expiry.Done)
 		case t.set(fields[i:]):
-			c.Out.Int(deleted)
+			c.Out.Int(expiry.Deleted)
 		default:
-			c.Out.Int(done)
+			c.Out.Int(expiry.Done)
 		}
 	}
 	t.finish()
@@ -160,21 +123,13 @@ func (t *timing) begin() {
 	}
 }
 
-// appendFirst appends fields[0] to list. A list of one field, the usual case, aliases the request instead of being allocated.
-func appendFirst(list, fields [][]byte) [][]byte {
-	if list == nil {
-		return fields[:1:1]
-	}
-	return append(slices.Grow(list, min(len(fields), 64)), fields[0])
-}
-
 // set gives the time to fields[0], which exists, and reports whether that deleted it.
 func (t *timing) set(fields [][]byte) (gone bool) {
 	field := fields[0]
 	t.begin()
 	if t.at != 0 && t.c.ExpiresAtOnce(t.at) {
 		t.e.Delete(field)
-		t.removed = appendFirst(t.removed, fields)
+		t.removed = expiry.AppendFirst(t.removed, fields)
 		gone = true
 	} else {
 		t.e.SetExpiry(field, t.at)
@@ -187,7 +142,7 @@ func (t *timing) set(fields [][]byte) (gone bool) {
 // noteTimed records that fields[0] has the time.
 func (t *timing) noteTimed(fields [][]byte) {
 	t.e.timed = true
-	t.timed = appendFirst(t.timed, fields)
+	t.timed = expiry.AppendFirst(t.timed, fields)
 }
 
 // finish stores the hash, publishes and propagates what was done.
@@ -227,17 +182,10 @@ func propagateTime(c *command.Ctx, key []byte, at int64, fields [][]byte) {
 	var room [8][]byte
 	argv := append(room[:0], wordHPersist, key)
 	if at != 0 {
-		argv = append(room[:0], wordHPExpireAt, key, scratchInt(c, at))
+		argv = append(room[:0], wordHPExpireAt, key, expiry.ScratchInt(c, at))
 	}
-	argv = append(argv, wordFields, scratchInt(c, int64(len(fields))))
+	argv = append(argv, wordFields, expiry.ScratchInt(c, int64(len(fields))))
 	c.PropagateAs(append(argv, fields...)...)
-}
-
-// scratchInt formats n after the current content of c.Scratch, which may be the hash.
-func scratchInt(c *command.Ctx, n int64) []byte {
-	from := len(c.Scratch)
-	c.Scratch = strconv.AppendInt(c.Scratch, n, 10)
-	return c.Scratch[from:]
 }
 
 func (f family) hpersist(c *command.Ctx) {
@@ -251,7 +199,7 @@ func (f family) hpersist(c *command.Ctx) {
 		return
 	}
 	if !found {
-		answerAll(c, fields, noField)
+		expiry.AnswerMissing(c, fields)
 		return
 	}
 	t := timing{f: f, c: c, key: key, entry: entry, h: h}
@@ -259,12 +207,12 @@ func (f family) hpersist(c *command.Ctx) {
 	for i, field := range fields {
 		switch at, there := t.h.ExpiresAt(field); {
 		case !there:
-			c.Out.Int(noField)
+			c.Out.Int(expiry.Missing)
 		case at == 0:
-			c.Out.Int(noTime)
+			c.Out.Int(expiry.Permanent)
 		default:
 			t.set(fields[i:])
-			c.Out.Int(done)
+			c.Out.Int(expiry.Done)
 		}
 	}
 	t.finish()
@@ -287,31 +235,9 @@ func life(c *command.Ctx, base, unit int64) {
 	}
 	c.Out.Array(len(fields))
 	for _, field := range fields {
-		switch at, there := h.ExpiresAt(field); {
-		case !there:
-			c.Out.Int(noField)
-		case at == 0:
-			c.Out.Int(noTime)
-		default:
-			c.Out.Int((at - base + unit - 1) / unit)
-		}
+		at, there := h.ExpiresAt(field)
+		c.Out.Int(expiry.Remaining(at, there, base, unit))
 	}
-}
-
-// lifetime reads a word that says when something expires, with argv[i+1] as the time. ok is false
-// when the word is another one; bad when the time is wrong and the error is answered.
-func lifetime(c *command.Ctx, i int) (at int64, ok, bad bool) {
-	word := command.TimeWordOf(c.Argv[i])
-	if word == command.NoTime {
-		return 0, false, false
-	}
-	base, unit := word.Scale(c.Txn.Now())
-	if i+1 >= len(c.Argv) {
-		c.Fail(resp.ErrFieldTimeMissing)
-		return 0, true, true
-	}
-	at, good := fieldTime(c, i+1, base, unit)
-	return max(at, 1), true, !good // 0 would be never
 }
 
 func (f family) hgetex(c *command.Ctx) {
@@ -320,7 +246,7 @@ func (f family) hgetex(c *command.Ctx) {
 	if !ok {
 		return
 	}
-	at, timed, bad := lifetime(c, 2)
+	at, timed, bad := expiry.Option(c, 2)
 	i, persist := 2, false
 	switch {
 	case bad:
@@ -365,7 +291,7 @@ func (f family) hgetdel(c *command.Ctx) {
 			t.begin()
 			t.e.Delete(field)
 			t.h = t.e.HashView
-			t.removed = appendFirst(t.removed, fields[i:])
+			t.removed = expiry.AppendFirst(t.removed, fields[i:])
 		}
 	}
 	t.finish()
@@ -387,7 +313,7 @@ func parseSetEx(c *command.Ctx) (s setexCall, ok bool) {
 			c.Fail(resp.ErrFieldTimeTwice)
 			return s, false
 		}
-		if at, is, bad := lifetime(c, i); is {
+		if at, is, bad := expiry.Option(c, i); is {
 			if bad {
 				return s, false
 			}

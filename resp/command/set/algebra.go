@@ -22,16 +22,24 @@ func openAll(c *command.Ctx, keys [][]byte, room []value.SetView) (sets []value.
 			return nil, false
 		}
 		if found {
-			sets[i] = viewOf(e)
+			sets[i] = c.Set(e)
 		}
 	}
-	if !c.Txn.HasExpired() {
+	if !c.Txn.HasExpired() || c.Txn.View() != store.ViewPrimary {
 		return sets, true
 	}
-	// Deleting an expired key invalidates the entries found before it. Nothing more can expire, because the time stands still.
+	if c.Cmd.Flags&command.Write != 0 { // a replica repeats the command, and ignores the time
+		for _, key := range keys {
+			c.Txn.ExpireAllFields(key)
+		}
+	}
+	// Removing an expired key or member invalidates the entries found before it, so these lookups remove nothing.
+	defer c.Txn.SetView(c.Txn.View())
+	c.Txn.SetView(store.ViewReplica)
+	clear(sets)
 	for i, key := range keys {
 		if e, found := c.Txn.Lookup(key, store.NoTouch|store.NoStats); found {
-			sets[i] = viewOf(e)
+			sets[i] = c.Set(e)
 		}
 	}
 	return sets, true
@@ -151,8 +159,43 @@ func (f family) sinterstore(c *command.Ctx) {
 		probeSecond(&second, sets)
 		e.Filter(sets[0], func(m []byte) bool { return inOthers(&second, sets, m) })
 		e.PreferInts()
+		inheritEarliest(&e, sets)
 	}
 	storeResult(c, &e, "sinterstore")
+}
+
+// inheritEarliest gives each member of e, the intersection of sets, the earliest expiry time that it has in them.
+func inheritEarliest(e *value.SetEdit, sets []value.SetView) {
+	if !slices.ContainsFunc(sets, value.SetView.Expires) {
+		return
+	}
+	sets[0].EachTimed(func(m []byte, at int64) bool {
+		if !e.Has(m) {
+			return true
+		}
+		for _, s := range sets[1:] {
+			if other := s.TimeOf(m); other != 0 && (at == 0 || other < at) {
+				at = other
+			}
+		}
+		e.Put(m, at)
+		return true
+	})
+}
+
+// inheritLatest gives each member of e the latest expiry time that it has in sets. As in Redis, a set in which it has none does not count.
+func inheritLatest(e *value.SetEdit, sets []value.SetView) {
+	for _, s := range sets {
+		if !s.Expires() {
+			continue
+		}
+		s.EachTimed(func(m []byte, at int64) bool {
+			if has, ok := e.ExpiresAt(m); ok && at > has {
+				e.Put(m, at)
+			}
+			return true
+		})
+	}
 }
 
 // storeResult makes argv[1] hold the set e, or nothing if that is empty, and answers its size.
@@ -246,6 +289,7 @@ func (f family) sunion(c *command.Ctx) {
 func (f family) sunionstore(c *command.Ctx) {
 	if sets, ok := openAll(c, c.Argv[2:], make([]value.SetView, 0, fewSets)); ok {
 		e := union(c, sets, f.Limits())
+		inheritLatest(&e, sets)
 		storeResult(c, &e, "sunionstore")
 	}
 }
@@ -260,6 +304,7 @@ func (f family) sdiff(c *command.Ctx) {
 func (f family) sdiffstore(c *command.Ctx) {
 	if sets, ok := openAll(c, c.Argv[2:], make([]value.SetView, 0, fewSets)); ok {
 		e := f.diff(c, sets, c.Argv[2:])
+		inheritLatest(&e, sets[:1])
 		storeResult(c, &e, "sdiffstore")
 	}
 }

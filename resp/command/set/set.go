@@ -153,14 +153,13 @@ func Commands(o Options) []command.Command {
 			Doc:  command.Doc{Summary: "Scans the members of a set with a cursor.", Complexity: "O(1) for a step, O(n) for all n members"},
 		},
 	}
+	entries = append(entries, f.expiryCommands()...)
 	for i := range entries {
 		entries[i].Group = command.Set
 		entries[i].ACL = command.CatSet
 	}
 	return entries
 }
-
-func viewOf(e store.Entry) value.SetView { return value.SetOf(e.Content()) }
 
 // open finds the set at key for reading; an empty one when there is none. ok is false when the
 // key holds something else and the error is answered.
@@ -170,7 +169,7 @@ func open(c *command.Ctx, key []byte) (s value.SetView, ok bool) {
 		return s, false
 	}
 	if found {
-		s = viewOf(e)
+		s = c.Set(e)
 	}
 	return s, true
 }
@@ -182,17 +181,28 @@ func look(c *command.Ctx, key []byte) (e store.Entry, s value.SetView, found, ok
 		return e, s, found, false
 	}
 	if found {
-		s = viewOf(e)
+		s = c.Set(e)
 	}
 	return e, s, found, true
 }
 
-// edit is a set being changed by a call.
+// find looks up key for a command that may change members. If the value is a set, none of them is in it after its time.
+func find(c *command.Ctx, key []byte, members [][]byte) (store.Entry, bool) {
+	e, found := c.Write(key)
+	if found && e.FieldsDue() && e.Type() == value.Set {
+		c.Txn.ExpireFields(key, members)
+		return c.Write(key)
+	}
+	return e, found
+}
+
+// edit is a set being changed by a call. It includes the expired members that have yet to be removed.
 type edit struct {
 	value.SetEdit
 	found   bool        // the set existed
 	inPlace bool        // it is a large set
 	entry   store.Entry // if inPlace
+	earlier bool        // it may expire sooner than before
 }
 
 // change begins to change the set at key, which a lookup has found or not. Only save counts as a change.
@@ -213,6 +223,12 @@ func (f family) change(c *command.Ctx, key []byte, e store.Entry, found bool) (e
 	return ed
 }
 
+// put is SetEdit.Put.
+func (e *edit) put(member []byte, at int64) (was int64, added bool) {
+	e.earlier = e.earlier || at != 0 && at < e.NextExpiry()
+	return e.Put(member, at)
+}
+
 // save stores what the set at key has become; without a member, the key goes.
 func save(c *command.Ctx, key []byte, e *edit) {
 	if e.inPlace {
@@ -223,6 +239,9 @@ func save(c *command.Ctx, key []byte, e *edit) {
 		return
 	}
 	put(c, key, &e.SetEdit, store.KeepTTL)
+	if e.inPlace && e.earlier {
+		c.Txn.NoteFieldExpiry(key)
+	}
 	if !e.found {
 		c.Created(key)
 	}

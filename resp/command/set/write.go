@@ -17,7 +17,7 @@ var (
 
 func (f family) sadd(c *command.Ctx) {
 	key, members := c.Argv[1], c.Argv[2:]
-	entry, found := c.Write(key)
+	entry, found := find(c, key, members)
 	if !c.Typed(entry, found, value.Set) {
 		return
 	}
@@ -38,7 +38,7 @@ func (f family) sadd(c *command.Ctx) {
 
 func (f family) srem(c *command.Ctx) {
 	key, members := c.Argv[1], c.Argv[2:]
-	entry, found := c.Write(key)
+	entry, found := find(c, key, members)
 	if !c.Typed(entry, found, value.Set) {
 		return
 	}
@@ -65,39 +65,51 @@ func removed(c *command.Ctx, key []byte, e *edit, event string) {
 }
 
 func (f family) smove(c *command.Ctx) {
-	from, to, member := c.Argv[1], c.Argv[2], c.Argv[3]
-	source, found := c.Write(from)
-	target, targetFound := c.Write(to)
-	if !targetFound || target.Type() != value.Set {
-		// The second lookup may have deleted an expired key or field, which invalidates earlier entries.
+	from, to, members := c.Argv[1], c.Argv[2], c.Argv[3:]
+	member := members[0]
+	source, found := find(c, from, members)
+	target, targetFound := find(c, to, members)
+	wrongTarget := targetFound && target.Type() != value.Set
+	if c.Txn.HasExpired() { // which invalidates earlier entries
 		source, found = c.Write(from)
-		target, targetFound = c.Write(to)
 	}
 	if !found {
 		c.Out.Int(0)
 		return
 	}
-	if !c.Typed(source, true, value.Set) || !c.Typed(target, targetFound, value.Set) {
+	if source.Type() != value.Set || wrongTarget {
+		c.Fail(resp.ErrWrongType)
 		return
 	}
 	if bytes.Equal(from, to) {
-		if viewOf(source).Has(member) {
-			c.Out.Int(1)
-		} else {
-			c.Out.Int(0)
-		}
+		answerHas(c, c.Set(source), member)
 		return
 	}
 	e := f.change(c, from, source, true)
+	at := e.TimeOf(member)
 	if !e.Remove(member) {
 		c.Out.Int(0)
 		return
 	}
 	removed(c, from, &e, "srem")
 	target, targetFound = c.Write(to)
-	if e = f.change(c, to, target, targetFound); e.Add(member) {
+	e = f.change(c, to, target, targetFound)
+	was, added := e.put(member, at)
+	timed := at != 0 || was != 0
+	if added || timed {
 		save(c, to, &e)
+	}
+	if added {
 		c.Notify(command.EventSet, "sadd", to)
+	}
+	if at != 0 {
+		c.Notify(command.EventSet, "sexpire", to)
+	} else if was != 0 {
+		c.Notify(command.EventSet, "spersist", to)
+	}
+	if timed { // a standby or a restore may have the keys on different shards, and splits SMOVE without reading the time
+		c.PropagateAs(wordSRem, from, member)
+		propagateAdd(c, to, at, members)
 	}
 	c.Out.Int(1)
 }
@@ -116,7 +128,7 @@ func (f family) spop(c *command.Ctx) {
 	if !ok {
 		return
 	}
-	if !found {
+	if !found || s.Len() == 0 {
 		c.Out.Null()
 		return
 	}
@@ -144,11 +156,11 @@ func (f family) spopCount(c *command.Ctx) {
 	if !ok {
 		return
 	}
-	if !found || count == 0 {
+	size := int64(s.Len())
+	if !found || size == 0 || count == 0 {
 		c.Out.Set(0)
 		return
 	}
-	size := int64(s.Len())
 	if count >= size {
 		c.Out.Set(int(size))
 		s.Each(func(m []byte) bool { c.Out.Bulk(m); return true })
@@ -163,7 +175,7 @@ func (f family) spopCount(c *command.Ctx) {
 		return
 	}
 	popped := f.choose(s, int(count))
-	if left := size - count; left*popMany > count {
+	if left := size - count; left*popMany > count || s.Hides() {
 		e := f.change(c, key, entry, true)
 		for _, m := range popped {
 			e.Remove(m)
@@ -215,14 +227,10 @@ func (f family) keepRest(c *command.Ctx, key []byte, s value.SetView, popped [][
 		gone.Add(m)
 	}
 	e := value.EditSet(0, nil, nil, nil, f.Limits())
-	if s.Encoding() == value.Intset {
-		e.Begin(value.Intset)
-	} else {
-		e.Begin(value.Listpack)
-	}
-	s.Each(func(m []byte) bool {
+	e.Begin(s.Encoding())
+	s.EachTimed(func(m []byte, at int64) bool {
 		if gone.Add(m) {
-			e.Add(m)
+			e.Put(m, at)
 		}
 		return true
 	})

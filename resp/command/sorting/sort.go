@@ -68,6 +68,9 @@ func (f family) run(c *command.Ctx, readOnly bool) {
 	if s.count = -1; !f.parse(c, s, readOnly) {
 		return
 	}
+	if s.to != nil { // a replica repeats the command, and ignores the time
+		c.Txn.ExpireAllFields(c.Argv[1])
+	}
 	e, found := c.Read(c.Argv[1])
 	if found && e.Type() != value.List && e.Type() != value.Set && e.Type() != value.ZSet {
 		c.Fail(resp.ErrWrongType)
@@ -80,10 +83,13 @@ func (f family) run(c *command.Ctx, readOnly bool) {
 			s.keepOrder, s.alpha, s.by = false, true, nil
 		}
 		from, to := 0, e.Len()
+		if e.Type() == value.Set {
+			to = c.Set(e).Len()
+		}
 		if s.keepOrder {
 			from, to = s.part(to)
 		}
-		all = s.read(e, from, to)
+		all = s.read(c, e, from, to)
 	}
 	if !s.keepOrder {
 		if !s.weigh(c, all) {
@@ -184,7 +190,7 @@ func isElement(pattern []byte) bool { return len(pattern) == 1 && pattern[0] == 
 
 // read copies the elements numbered from from to to. Without an order to make, those of sorted sets and lists come in the
 // order that the call wants.
-func (s *call) read(e store.Entry, from, to int) []element {
+func (s *call) read(c *command.Ctx, e store.Entry, from, to int) []element {
 	s.ends = slices.Grow(s.ends, to-from)
 	add := func(text []byte) {
 		s.texts = append(s.texts, text...)
@@ -202,7 +208,7 @@ func (s *call) read(e store.Entry, from, to int) []element {
 			add(it.Element())
 		}
 	case value.Set:
-		set, i := value.SetOf(e.Content()), 0
+		set, i := c.Set(e), 0
 		set.Each(func(member []byte) bool {
 			if i >= from && i < to {
 				add(member)

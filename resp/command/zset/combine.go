@@ -127,7 +127,7 @@ func (co *combination) parse(c *command.Ctx, at int, w wants) bool {
 	co.sources = make([]source, n)
 	// An expired key is deleted when it is met, and nothing may change once the first is read.
 	for _, key := range c.Argv[at+1 : at+1+int(n)] {
-		c.Txn.Exists(key)
+		c.Txn.ExpireAllFields(key)
 	}
 	for i := range co.sources {
 		s := &co.sources[i]
@@ -138,7 +138,7 @@ func (co *combination) parse(c *command.Ctx, at int, w wants) bool {
 		case e.Type() == value.ZSet:
 			s.z, s.isZSet = value.ZSetOf(e.Payload(), e.Object()), true
 		case e.Type() == value.Set:
-			s.set = value.SetOf(e.Content())
+			s.set = c.Set(e)
 		default:
 			c.Fail(resp.ErrWrongType)
 			return false
