@@ -50,7 +50,7 @@ func importCommand(t *terminal) *cobra.Command {
 			running, stop := context.WithCancel(context.Background())
 			defer stop()
 			o.Cutover, o.Verify = requestsBy(running, syscall.SIGUSR1), requestsBy(running, syscall.SIGUSR2)
-			o.Status = importReporter(t, v.json)
+			o.Status, o.CheckValues = importReporter(t, v.json), v.dryRun
 			done, err := execute(t, &v, func(ctx context.Context, opts session.Options) (*session.Plan[importer.Imported], error) {
 				return importer.PlanImport(ctx, opts, args[0], from, o)
 			})

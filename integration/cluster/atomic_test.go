@@ -84,6 +84,7 @@ func TestAtomicMigrationKeepsEveryType(t *testing.T) {
 			call('APPEND', k..'string', v) call('INCR', k..'int') call('RPUSH', k..'list', v, i) call('SADD', k..'set', v)
 			call('SADD', k..'ints', i) call('ZADD', k..'zset', i / 7, v, '-inf', 'least') call('HSET', k..'hash', i, v)
 			call('HSET', k..'timed', i, v) call('XADD', k..'stream', i, 'f', v, 'g', i) call('PFADD', k..'hll', v)
+			call('SADDEX', k..'members', 'PXAT', 4102444800000 + i, 'MEMBERS', 1, v)
 			if i == 4 then
 				call('HPEXPIREAT', k..'timed', 4102444800000, 'FIELDS', 1, 2) call('PEXPIREAT', k..'zset', 4102444800001)
 				call('XGROUP', 'CREATE', k..'stream', 'g', 0) call('XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', k..'stream', '>')
@@ -99,7 +100,8 @@ func TestAtomicMigrationKeepsEveryType(t *testing.T) {
 		for _, k := range []string{inSlot0("small"), inSlot0("large")} {
 			_, stream, _ := strings.Cut(p.Do("XINFO", "STREAM", k+"stream"), "last-generated-id")
 			all = append(all, stream, p.Do("XINFO", "GROUPS", k+"stream"), p.Do("XPENDING", k+"stream", "g"),
-				p.Do("HPEXPIRETIME", k+"timed", "FIELDS", 2, 1, 2), p.Do("PEXPIRETIME", k+"zset"))
+				p.Do("HPEXPIRETIME", k+"timed", "FIELDS", 2, 1, 2), p.Do("PEXPIRETIME", k+"zset"),
+				p.Do("SPEXPIRETIME", k+"members", "MEMBERS", 1, "a value of some length 3"))
 		}
 		return all
 	}

@@ -47,6 +47,7 @@ func TestBackupAndRestoreUnderWrites(t *testing.T) {
 	to.formOurs(1)
 	from.writeSample()
 	require.Equal(t, "1", from.redisCLILine(0, "HPEXPIREAT hash 9999999999999 FIELDS 1 f"))
+	require.Equal(t, "1", from.redisCLILine(0, "SADDEX members PXAT 9999999999999 MEMBERS 1 m"))
 	require.Equal(t, "lib", from.Nodes[1].Do("FUNCTION", "LOAD", functionLibrary("lib", "v1")))
 
 	// A writer counts round the three shards, so at any one instant they hold three consecutive numbers.
@@ -84,6 +85,7 @@ func TestBackupAndRestoreUnderWrites(t *testing.T) {
 	stop()
 	require.Equal(t, from.readSample(), to.readSample())
 	require.Equal(t, "9999999999999", to.redisCLILine(0, "HPEXPIRETIME hash FIELDS 1 f"))
+	require.Equal(t, "9999999999999", to.redisCLILine(0, "SPEXPIRETIME members MEMBERS 1 m"))
 	for _, n := range to.Nodes {
 		require.Contains(t, n.Do("FUNCTION", "LIST"), "lib")
 	}

@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -20,6 +21,7 @@ import (
 
 	"github.com/sextantdb/sextant/integration/proc"
 	"github.com/sextantdb/sextant/resp/client/tlstest"
+	"github.com/sextantdb/sextant/store/rdb"
 )
 
 // liveImport is a running sextant cluster import.
@@ -84,6 +86,8 @@ var importWrites = []string{
 	"BITOP XOR @b @a @n", "SETBIT @b # 1", "PFADD @p #", "PFCOUNT @p", "PFMERGE @p2 @p", "EXPIRE @l 9999", "PERSIST @l", "SET @n # EX 9999",
 	"XADD @x MAXLEN ~ 20 * f #", "XGROUP CREATE @x g 0 MKSTREAM", "XREADGROUP GROUP g c COUNT 1 STREAMS @x >", "XAUTOCLAIM @x g d 0 0 COUNT 1",
 	"INCR @n;RPUSH @l #;DECR @m", "EVAL redis.call('incr',KEYS[1])redis.call('incr',KEYS[2]) 2 @n @m", "PUBLISH @c #",
+	"SADDEX @s EX 9999 MEMBERS 2 # 1", "SEXPIRE @s2 99# LT MEMBERS 2 # 1", "SPERSIST @s MEMBERS 1 #", "SMOVE @s2 @s #", "SMOVE @s @s2 #",
+	"SADDEX @s KEEPTTL MEMBERS 1 #", "SADDEX @s PXAT 1 MEMBERS 1 #", "SADDEX @brief PX 5 MEMBERS 1 #;SADD @brief 0;SPERSIST @brief MEMBERS 1 #",
 	"PEXPIRE @t 1;INCR @t;PERSIST @t",
 }
 
@@ -133,7 +137,13 @@ func contentsOf(t *testing.T, nodes ...*proc.Node) map[string]string {
 			kind := c.Type(ctx, key).Val()
 			switch kind {
 			case "set":
-				all[key] = fmt.Sprint(slices.Sorted(slices.Values(c.SMembers(ctx, key).Val())))
+				members := slices.Sorted(slices.Values(c.SMembers(ctx, key).Val()))
+				all[key] = fmt.Sprint(members)
+				for _, m := range members {
+					if at, _ := c.Do(ctx, "SPEXPIRETIME", key, "MEMBERS", 1, m).Int64Slice(); len(at) > 0 && at[0] > 0 {
+						all[key] += fmt.Sprint(" ", m, at)
+					}
+				}
 			case "hash":
 				all[key] = fmt.Sprint(c.HGetAll(ctx, key).Val())
 				for _, field := range slices.Sorted(slices.Values(c.HKeys(ctx, key).Val())) {
@@ -298,7 +308,7 @@ func TestImportStops(t *testing.T) {
 		im := startImport(to, c.source.Addr())
 		im.await("Ready")
 		mustLines(c.source, c.cause)
-		im.await(c.message)
+		im.await(c.message, "rolled back", "To start again, repeat the command.")
 		require.Equal(t, 1, im.Code(proc.Patience))
 		proc.AwaitEach(to.Nodes, "disconnected", func(p *proc.Node) bool { return !strings.Contains(p.Do("CLIENT", "LIST"), "sextant-import") })
 		require.Contains(t, to.ToolFails("import", door, "--from", c.source.Addr(), "--yes", "--flush"), c.message)
@@ -336,4 +346,37 @@ func testImportNamesWhatIsWrongWithItsSource(t *testing.T, to *grid) {
 	require.Contains(t, to.ToolFails(dryRun...), "Name the primary")
 	from.Must("CONFIG", "SET", "requirepass", "secret")
 	require.Contains(t, to.ToolFails(dryRun...), "SEXTANT_FROM_AUTH")
+}
+
+func TestFailedImportAdvisesFlushIfItLeavesKeys(t *testing.T) {
+	t.Parallel()
+	from, to := startPeer(t, proc.Redis(t)), newGrid(t, 3)
+	to.formOurs(0)
+	mustLines(from, "MSET a 1 b 2")
+	im := startImport(to, from.Addr(), "--no-undo")
+	im.await("Ready")
+	mustLines(from, "MOVE a 3")
+	im.await("repeat the command with --flush")
+}
+
+// The source is Sextant, behind a proxy that turns the type of its JSON document into that of an unknown module.
+func TestDryRunOfAnImportNamesAnUnsupportedKey(t *testing.T) {
+	t.Parallel()
+	from, to := startPeer(t, proc.Binary()), newGrid(t, 3)
+	to.formOurs(0)
+	mustLines(from, "MSET a 1 b 2", "JSON.SET document $ 1")
+	dryRun := func(source string) []string {
+		return []string{"import", to.Nodes[0].Addr(), "--from", source, "--dry-run"}
+	}
+	require.NotContains(t, to.Tool(dryRun(disguise(t, from))...), "not checked")
+
+	payload := []byte(from.Must("DUMP", "document"))
+	foreign := slices.Clone(payload[:len(payload)-8])
+	foreign[3]++
+	foreign = binary.LittleEndian.AppendUint64(foreign, rdb.CRC64(0, foreign))
+	source := disguise(t, from, string(payload), string(foreign))
+	out := to.ToolFails(dryRun(source)...)
+	require.Contains(t, out, `key "document" holds unsupported data`)
+	require.Contains(t, out, "Nothing was changed. Add --skip-module-keys")
+	to.Tool(append(dryRun(source), "--skip-module-keys")...)
 }

@@ -30,7 +30,7 @@ type sample struct {
 	otherRedisDigest bool
 	// noRedisDigest is set if Redis would not finish DEBUG DIGEST.
 	noRedisDigest bool
-	// module is set if Redis needs a module for the type.
+	// module is set if the packaged Redis lacks the type, which needs a module or a later version.
 	module bool
 	// create returns the command that precedes the first element, if the type needs one. n is the number of elements.
 	create func(n int) string
@@ -96,6 +96,21 @@ var samples = []sample{
 		finish:  []string{"SADD 17 " + longText},
 		read:    []string{"SMEMBERS"}, unordered: true,
 		changes: []string{"SADD other", "SREM " + longText},
+	},
+	{
+		typ: "set", variant: "expiring", module: true,
+		element: func(i int) string { return fmt.Sprintf("SADDEX PXAT 41024448%05d MEMBERS 1 %s", i, text(i)) },
+		finish:  []string{"SADD 17"},
+		read:    []string{"SMEMBERS", "SPEXPIRETIME MEMBERS 3 17 " + text(1) + " " + text(2)}, unordered: true,
+		changes:       []string{"SPERSIST MEMBERS 1 " + text(1), "SREM 17"},
+		hiddenChanges: []string{"SPEXPIREAT 4200000000000 MEMBERS 1 " + text(2)},
+	},
+	{
+		typ: "set", variant: "long expiring member", module: true,
+		element: func(i int) string { return "SADD " + text(i) },
+		finish:  []string{"SADDEX PXAT " + future + " MEMBERS 2 17 " + longText},
+		read:    []string{"SMEMBERS", "SPEXPIRETIME MEMBERS 2 17 " + text(1)}, unordered: true,
+		changes: []string{"SPERSIST MEMBERS 1 17", "SREM " + longText},
 	},
 	{
 		typ:     "zset",

@@ -434,6 +434,10 @@ var ours = map[string]string{
 	"HEXPIRE": timed, "HPEXPIRE": timed, "HEXPIREAT": timed, "HPEXPIREAT": timed, "HTTL": timed, "HPTTL": timed,
 	"HEXPIRETIME": timed, "HPEXPIRETIME": timed, "HPERSIST": timed, "HGETEX": timed, "HGETDEL": timed, "HSETEX": timed,
 
+	"SADDEX": of812, "SEXPIRE": of812, "SPEXPIRE": of812, "SEXPIREAT": of812, "SPEXPIREAT": of812, "SPERSIST": of812,
+	"STTL": of812, "SPTTL": of812, "SEXPIRETIME": of812, "SPEXPIRETIME": of812,
+	"BITCONVERT": of812, "BITROAROP": of812,
+
 	"SENTINEL|PRIMARY": primaries, "SENTINEL|PRIMARIES": primaries, "SENTINEL|GET-PRIMARY-ADDR-BY-NAME": primaries, "SENTINEL|IS-PRIMARY-DOWN-BY-ADDR": primaries,
 
 	"CLUSTER|MOVESLOTSRANGE": cluster, "CLUSTER|PROBE": cluster, "CLUSTER|VOTERS": cluster,
@@ -446,3 +450,5 @@ var ours = map[string]string{
 
 	"CLUSTER|RESOLVE": cluster, "CLUSTER|TRANSACTIONS": cluster, "CLUSTER|TXNSTEP": cluster, "CLUSTER|TXNWAIT": cluster,
 }
+
+const of812 = "of Redis 8.12"

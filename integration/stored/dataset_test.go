@@ -77,6 +77,13 @@ func (s *dataset) addFieldExpiry(size int) {
 	s.read("HLEN @fields", "HMGET @fields f1 f2 f3 f600", "HPEXPIRETIME @fields FIELDS 3 f1 f2 f3")
 }
 
+// addMemberExpiry raises the version of the RDB file again.
+func (s *dataset) addMemberExpiry(size int) {
+	s.write(size, "SADD @members m#")
+	s.write(1, "SPEXPIREAT @members "+never+" MEMBERS 2 m1 m3")
+	s.read("SCARD @members", "SPEXPIRETIME @members MEMBERS 3 m1 m2 m3")
+}
+
 func (s *dataset) addLibrary(name string) {
 	const register = "redis.register_function{function_name='%[1]s', callback=function() return 7 end, flags={'no-writes'}}"
 	code := fmt.Sprintf("#!lua name=%[1]s\n"+register, name)

@@ -30,6 +30,9 @@ func standaloneData(version, prefix string) *dataset {
 		s.read(fmt.Sprint("SELECT ", db))
 		s.addTypes(version, size)
 		s.addFieldExpiry(size)
+		if atLeast(version, "0.12.0") {
+			s.addMemberExpiry(size)
+		}
 	}
 	s.addLibrary(prefix)
 	return s

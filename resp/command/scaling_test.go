@@ -54,6 +54,9 @@ var scalingWorkloads = []struct {
 	}},
 	{"expired fields", "HSET h {g% v}; HSETEX h PX 1 FIELDS # {f% v}", []string{"GET a; HSET h a v", "GET a; HRANDFIELD h -#"}},
 	{"set", "SADD s {m%}", []string{"SMISMEMBER s {m@}", "SREM s {m@}", "{SPOP s;}", "SRANDMEMBER s -#", "{SMOVE s t m@;}"}},
+	{"expiring members", "{SADDEX s PX %000 MEMBERS 1 m%;}", []string{
+		"{SISMEMBER s m@;}", "{SCARD s;}", "{SADDEX s PX @000 MEMBERS 1 n%;}", "STTL s MEMBERS # {m@}", "SPERSIST s MEMBERS # {m%}", "SUNIONSTORE d s s",
+	}},
 	{"sets", "SADD s {m%}; {SADD s% a m%0;}", []string{"SUNION {s%}", "SINTER {s%}", "SINTERCARD # {s%}", "SDIFF s {s%}"}},
 	{"sorted set", "ZADD z {@ m%}", []string{
 		"ZMSCORE z {m@}", "ZREM z {m%}", "{ZINCRBY z @ m%;}", "{ZRANK z m%;}", "{ZPOPMIN z;}", "{ZCOUNT z 0 @;}", "ZRANDMEMBER z -#",

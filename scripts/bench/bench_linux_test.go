@@ -33,7 +33,7 @@ func TestEveryDataCommandHasAWorkload(t *testing.T) {
 	const data = command.CatString | command.CatBitmap | command.CatHash | command.CatList | command.CatSet | command.CatSortedSet |
 		command.CatHyperLogLog | command.CatGeo | command.CatStream | command.CatKeyspace
 	for _, c := range commands.All() {
-		if c.Since == "8.10.0" { // neither peer has these commands, so there is no ratio to measure
+		if c.Since == "8.10.0" || c.Since == "8.12.0" { // neither peer has these commands, so there is no ratio to measure
 			continue
 		}
 		name, _, _ := strings.Cut(strings.ToLower(c.FullName()), "|")

@@ -65,6 +65,8 @@ var codecFor = func() (t [256]uint8) {
 // read reads one value. at is the offset of its type byte.
 func (d *Decoder) read(typeByte byte, at int64, v *Value) error {
 	switch rdbType, known := d.version.typeOf(typeByte); {
+	case d.version.isDragonflyType(typeByte):
+		return refuseDragonfly(typeByte, at)
 	case !known:
 		return d.version.refuseUnknown(typeByte, at)
 	case rdbType == TypeModule2:

@@ -135,7 +135,7 @@ var typeNames = [...]string{
 	TypeHashTimed: "hash-hashtable-md", TypeHashListpackEx: "hash-listpack-md",
 	TypeStreamListpacks4: "stream-v4", TypeStreamListpacks5: "stream-v5", TypeArray: "array", TypeHashValkey: "hash-volatile-items",
 	typePathHash: "path-hash", typeBitmap: "roaring-bitmap", typeSetListpackEx: "set-listpack-with-member-expiry",
-	typeSetTimed: "set-hashtable-with-member-expiry", typeGCRA: "gcra",
+	typeSetTimed: "set-hashtable-with-member-expiry", typeGCRA: "gcra-rate-limiter",
 }
 
 const unknownType = "unknown"

@@ -220,11 +220,7 @@ func (r *Reader) Next(rec *Record) error {
 			return r.sizes(rec)
 		case opAux:
 			rec.Kind = KindAux
-			if err := r.readKey(rec); err != nil {
-				return err
-			}
-			rec.Text, err = d.String()
-			return err
+			return r.readAux(at, rec)
 		case opFunction2:
 			rec.Kind = KindFunction
 			rec.Text, err = d.String()
@@ -290,6 +286,9 @@ const NoEvictWarning = "keys lose the NO-EVICT flag of BLESS, and can be evicted
 
 // readEntry reads a key and its value. An error in the value names the key.
 func (r *Reader) readEntry(rdbType byte, at int64, rec *Record) error {
+	if r.d.version.isDragonflyOpcode(rdbType) {
+		return refuseDragonfly(rdbType, at)
+	}
 	_, known := r.d.version.typeOf(rdbType)
 	if !known && r.d.version.newer() { // it may be an opcode, which no key follows
 		return r.d.version.refuseUnknown(rdbType, at)
@@ -301,10 +300,7 @@ func (r *Reader) readEntry(rdbType byte, at int64, rec *Record) error {
 		return err
 	}
 	if err := r.d.read(rdbType, at, &rec.Value); err != nil {
-		if r.o.HideKeys {
-			return err
-		}
-		return fmt.Errorf("%w, in key %.200q of database %d", err, rec.Key, rec.DB)
+		return r.inKey(err, rec.Key)
 	}
 	if rec.Value.Type == value.JSON {
 		rec.Altered = r.d.audit.Changes()
@@ -315,6 +311,14 @@ func (r *Reader) readEntry(rdbType byte, at int64, rec *Record) error {
 	}
 	rec.Size = r.d.Offset() - rec.Offset
 	return nil
+}
+
+// inKey adds the name of a key of the current database to err.
+func (r *Reader) inKey(err error, key []byte) error {
+	if r.o.HideKeys {
+		return err
+	}
+	return fmt.Errorf("%w, in key %.200q of database %d", err, key, r.db)
 }
 
 // decompress makes the Reader decode what the envelope at its position contains.
@@ -368,12 +372,16 @@ func (r *Reader) readKey(rec *Record) error {
 	if err != nil {
 		return err
 	}
+	r.keepKey(s, rec)
+	return nil
+}
+
+func (r *Reader) keepKey(s []byte, rec *Record) {
 	if cap(r.key) > scratchKeep {
 		r.key = nil
 	}
 	r.key = append(r.key[:0], s...)
 	rec.Key = r.key
-	return nil
 }
 
 func (r *Reader) sizes(rec *Record) (err error) {

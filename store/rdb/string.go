@@ -8,10 +8,14 @@ import (
 
 var stringCodec = codec{
 	typ:   value.String,
-	reads: []byte{TypeString},
-	read: func(d *Decoder, _ byte, v *Value) (err error) {
+	reads: []byte{TypeString, typeBitmap},
+	read: func(d *Decoder, rdbType byte, v *Value) (err error) {
 		v.Type, v.Encoding = value.String, value.Raw
-		v.Payload, err = d.String()
+		if rdbType == typeBitmap {
+			v.Payload, err = d.bitmap()
+		} else {
+			v.Payload, err = d.String()
+		}
 		return err
 	},
 	write: func(*Value) (byte, func(*Encoder, *Value)) { return TypeString, writeString },

@@ -58,9 +58,9 @@ func bodies() map[byte][]string {
 		TypeStreamListpacks5: {givenBack},
 		TypeArray:            {redisArray},
 		typePathHash:         {"\x00"},
-		typeBitmap:           {"\x00"},
-		typeSetListpackEx:    {"\x00"},
-		typeSetTimed:         {"\x00"},
+		typeBitmap:           {bitmapBody(3, 1, 17)},
+		typeSetListpackEx:    {body(timedSet(3), WriterOptions{})},
+		typeSetTimed:         {body(timedSet(129), WriterOptions{})},
 		typeGCRA:             {"\x00"},
 		TypeHashValkey:       {"\x02\x01a\x01b" + never + "\x01c\xc0\x07\x00\xf0\xef\x4b\x8c\x01\x00\x00"},
 	}
@@ -85,7 +85,7 @@ const (
 // refusedTypes are those whose values are not read, and what is said.
 var refusedTypes = map[byte]string{
 	TypeModulePreGA: "module", TypeModule2: "module", TypeHashTimedOld: "", TypeHashListpackOld: "", typePathHash: "path-hash",
-	typeBitmap: "roaring-bitmap", typeSetListpackEx: "member-expiry", typeSetTimed: "member-expiry", typeGCRA: "gcra",
+	typeGCRA: "gcra",
 }
 
 // otherForms are the stream in the first and the third form, which we do not write.

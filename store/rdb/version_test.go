@@ -79,8 +79,7 @@ func TestEveryUnknownTypeAndOpcodeIsRefusedByName(t *testing.T) {
 
 var (
 	redisRefusals = map[int]string{
-		6: "Pre-release module", 33: "roaring-bitmap", 34: "set-listpack-with-member-expiry", 35: "set-hashtable-with-member-expiry",
-		36: "gcra", 243: "key metadata", 246: "Pre-release function",
+		6: "Pre-release module", 36: "gcra", 243: "key metadata", 246: "Pre-release function",
 	}
 	valkeyRefusals = map[int]string{6: "Pre-release module", 23: "path-hash", 242: "inline commands", 243: "slot migration", 246: "Pre-release function"}
 )

@@ -289,9 +289,16 @@ func (t *table) remove(key []byte) bool {
 
 func (t *table) removeAt(h uint64, c chunk, i int) {
 	c = t.writable(c)
-	t.removeItem(&c, i)
+	was := c.time(int(c.offs()[i]))
+	t.cutItem(&c, i)
+	c.noteTime(was, 0)
+	t.shrink(h, c)
+}
+
+// shrink places c, the chunk of h, after it has lost items, and frees memory.
+func (t *table) shrink(h uint64, c chunk) {
+	t.trim(&c)
 	t.place(h, c)
-	t.n--
 	for c.n <= mergeItems/2 && c.depth > 0 && t.merge(h, c) {
 		c = t.at(h)
 	}

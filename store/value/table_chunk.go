@@ -350,19 +350,18 @@ func (t *table) setItemTime(c *chunk, i int, at int64) {
 	c.noteTime(was, at)
 }
 
-// removeItem removes item number i.
-func (t *table) removeItem(c *chunk, i int) {
+// cutItem removes item number i. The caller must update c.next.
+func (t *table) cutItem(c *chunk, i int) {
 	tags, offs := c.tags(), c.offs()
 	from := int(offs[i])
-	was, end := c.time(from), t.dropStr(c, from)
+	end := t.dropStr(c, from)
 	if t.hasValues() {
 		end = t.dropStr(c, end)
 	}
 	c.n--
 	tags[i], offs[i] = tags[c.n], offs[c.n]
 	t.splice(c, from, end, 0)
-	c.noteTime(was, 0)
-	t.trim(c)
+	t.n--
 }
 
 // trim shrinks a chunk that is less than half full.

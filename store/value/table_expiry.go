@@ -1,7 +1,5 @@
 package value
 
-import "slices"
-
 // expiryTree finds the chunks of a table that have expired items. It is a tournament tree over the directory: with n places,
 // element n+i is the earliest expiry time in the chunk at place i, and element j is the earlier of elements 2j and 2j+1.
 // 0 means no expiry.
@@ -100,12 +98,24 @@ func (t *table) putMember(member []byte, at int64) (was int64, added bool) {
 
 // removeDue removes at most limit items that expired before now, passing their keys to fn. more reports that some are left.
 func (t *table) removeDue(now int64, limit int, fn func(key []byte)) (n int, more bool) {
-	for ; n < limit && expired(t.firstTime(), now); n++ {
+	for n < limit && expired(t.firstTime(), now) {
 		c := t.dir[t.times.due(0, now)]
-		i := slices.IndexFunc(c.offs(), func(off uint16) bool { return expired(c.time(int(off)), now) })
-		key, _ := c.str(int(c.offs()[i]))
-		fn(key)
-		t.removeAt(hashOf(key), c, i)
+		first, _ := c.str(int(c.offs()[0]))
+		h := hashOf(first)
+		c = t.writable(c)
+		c.next = 0
+		for i := int(c.n) - 1; i >= 0; i-- { // backwards, because the last item takes the number of a removed one
+			off := int(c.offs()[i])
+			if at := c.time(off); n == limit || !expired(at, now) {
+				c.next = earlier(c.next, at)
+				continue
+			}
+			key, _ := c.str(off)
+			fn(key)
+			t.cutItem(&c, i)
+			n++
+		}
+		t.shrink(h, c)
 	}
 	return n, expired(t.firstTime(), now)
 }

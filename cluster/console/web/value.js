@@ -36,7 +36,7 @@ export function valuePanel(signal, db = () => 0, onDelete = () => {}) {
     const button = (text, work) => h('button', {onclick: () => attempt(message, work)}, text);
     const facts = [
       page.length && fmt.plural(page.length, page.unit), page.memory && `${fmt.bytes(page.memory)} in memory`,
-      `TTL ${fmt.ttl(page.ttl)}`, page.field_ttls?.some(ms => ms >= 0) && 'some fields expire', `slot ${page.slot} on ${page.node}`,
+      `TTL ${fmt.ttl(page.ttl)}`, page.field_ttls?.some(ms => ms >= 0) && `some ${page.unit}s expire`, `slot ${page.slot} on ${page.node}`,
     ];
 
     function deleted() {
@@ -66,7 +66,7 @@ export function valuePanel(signal, db = () => 0, onDelete = () => {}) {
       if (tree) return jsonTree(target, state, edit => (edit.keyDeleted ? deleted() : refresh()), running);
       const columns = page.columns.map((title, i) => ({title, value: row =>
         h('button.cell', {title: 'Open', onclick: () => attempt(message, () => openRow(row, i))}, h('code', row[i]))}));
-      if (page.field_ttls) columns.push({title: 'Field expiry', value: row => fieldExpiry(page.field_ttls[page.rows.indexOf(row)])});
+      if (page.field_ttls) columns.push({title: `${page.columns[0]} expiry`, value: row => fieldExpiry(page.field_ttls[page.rows.indexOf(row)])});
       return [page.field_ttl_error && notice('warn', `The expiry of the fields is unknown: ${page.field_ttl_error}`),
         table(columns, page.rows ?? [], 'This page is empty.')];
     }

@@ -24,10 +24,12 @@ func DescribeSkipped(modules map[string]int64) (warnings []string) {
 	return warnings
 }
 
-// IsCoreType reports whether a reply to TYPE names something that --skip-module-keys keeps: a supported type or a missing key.
+// IsCoreType reports whether a reply to TYPE names something that --skip-module-keys does not leave out: a supported type, a type
+// that is built into the source, or a missing key.
 func IsCoreType(name string) bool {
+	const moduleNameBytes = 9 // no built-in type has a name of that length
 	_, supported := value.ParseType([]byte(name))
-	return supported || name == "none"
+	return supported || len(name) != moduleNameBytes
 }
 
 // ModuleAdvice names the flag that gets past err, if there is one. The text ends with a space.

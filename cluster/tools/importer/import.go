@@ -34,6 +34,8 @@ type ImportOptions struct {
 	Source   session.Options // how to connect to the source
 	Flush    bool            // accept a target that has keys or libraries, and delete them
 	NoVerify bool            // compare the data only on request
+	// CheckValues makes the plan scan the source for a key that would stop the copy.
+	CheckValues bool
 	backup.LoadOptions
 
 	MaxPause time.Duration // abandon a cutover that takes longer
@@ -165,6 +167,13 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 			return nil, session.Errorf("Nothing was changed.", "the source cannot be imported: %v", err)
 		}
 	}
+	if o.CheckValues {
+		unchecked, err := im.checkValues(ctx)
+		if err != nil {
+			return nil, err
+		}
+		warnings = append(warnings, unchecked...)
+	}
 	plan := &session.Plan[Imported]{Session: s, Run: im.run}
 	if plan.Warnings, err = im.checkLoad(ctx); err != nil {
 		return nil, err
@@ -260,7 +269,7 @@ func (im *importer) run(ctx context.Context) (Imported, error) {
 		result.Exact = len(result.Altered) == 0 && !slices.ContainsFunc(result.Shards, func(s ShardStatus) bool { return s.Unverified != 0 })
 		return result, nil
 	}
-	advice := "There was no cutover: keep using the source. To start again, repeat the command with --flush. " + session.FlushEffect
+	advice := "There was no cutover: keep using the source. "
 	if e, ok := errors.AsType[*session.Error](err); ok && e.Advice != "" {
 		advice = e.Advice + "\n" + advice
 	}
@@ -279,7 +288,26 @@ func (im *importer) run(ctx context.Context) (Imported, error) {
 	default:
 		advice = im.abandon(ctx, u) + "\n" + advice
 	}
-	return Imported{}, session.Errorf(advice, "the import stopped: %v", err)
+	return Imported{}, session.Errorf(advice+im.repeatAdvice(ctx), "the import stopped: %v", err)
+}
+
+// repeatAdvice says how to start again after a failure. It names --flush only if the command now needs it.
+func (im *importer) repeatAdvice(ctx context.Context) string {
+	const repeat = "To start again, repeat the command"
+	if im.Flush {
+		return repeat + "."
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), session.ReplyTimeout)
+	defer cancel()
+	_, rs := im.target.Primaries()
+	for _, r := range rs {
+		keys, _ := r.TotalKeys(ctx) // if this fails, the next run gives the advice
+		libraries, _ := r.Libraries(ctx)
+		if keys > 0 || len(libraries) > 0 {
+			return repeat + " with --flush. " + session.FlushEffect
+		}
+	}
+	return repeat + "."
 }
 
 // abandon rolls the target back, unless the operator may need the copy. It returns the advice for the operator.

@@ -75,6 +75,7 @@ func Commands(o Options) []command.Command {
 			Doc:  command.Doc{Summary: "Reads integers of any width at any bit of a string.", Complexity: "O(1) for each operation"},
 		},
 	}
+	entries = append(entries, compressedCommands()...)
 	for i := range entries {
 		entries[i].Group = command.Bitmap
 		entries[i].ACL = command.CatBitmap

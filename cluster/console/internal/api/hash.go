@@ -8,20 +8,20 @@ import (
 
 // scanFields returns about count names of a hash's fields. next is "" after the last page.
 func scanFields(c *conn, key, cursor string, count int64) (names []string, next string, err error) {
-	return scanHash(c, key, cursor, "COUNT", decimal(count), "NOVALUES")
+	return scanElements(c, "HSCAN", key, cursor, "COUNT", decimal(count), "NOVALUES")
 }
 
 // scanWholeFields replaces scanFields and previewFields for a user who may run only HSCAN. It loads every value.
 func scanWholeFields(c *conn, key, cursor string, count int64) (names []string, rows [][]string, next string, err error) {
-	items, next, err := scanHash(c, key, cursor, "COUNT", decimal(count))
+	items, next, err := scanElements(c, "HSCAN", key, cursor, "COUNT", decimal(count))
 	for pair := range slices.Chunk(items, 2) {
 		names = append(names, pair[0])
 	}
 	return names, cells(items, 2), next, err
 }
 
-func scanHash(c *conn, key, cursor string, options ...string) (items []string, next string, err error) {
-	reply, err := c.do(append([]string{"HSCAN", key, cmp.Or(cursor, "0")}, options...)...)
+func scanElements(c *conn, command, key, cursor string, options ...string) (items []string, next string, err error) {
+	reply, err := c.do(append([]string{command, key, cmp.Or(cursor, "0")}, options...)...)
 	if cursor := elem(reply, 0).Text(); cursor != "0" {
 		next = cursor
 	}

@@ -135,6 +135,10 @@ func readValue(c *conn, in valueRequest, count int64) (page valuePage, err error
 		page.Skipped = true
 		return page, nil
 	}
+	if typ == value.Set {
+		err = readSet(c, in, count, &page)
+		return page, err
+	}
 	page.Rows, page.Next, err = pageReaders[view.Paging](c, view, string(in.Key), in.Cursor, count)
 	return page, err
 }
@@ -160,6 +164,22 @@ func readHash(c *conn, in valueRequest, count int64, page *valuePage) error {
 		page.FieldTTLError = err.Error()
 	}
 	return nil
+}
+
+// readSet reads a page of members, with the expiry of each if one of them has a time.
+func readSet(c *conn, in valueRequest, count int64, page *valuePage) error {
+	members, next, err := scanElements(c, "SSCAN", string(in.Key), in.Cursor, "COUNT", decimal(count))
+	if err == nil && len(members) > 0 {
+		// This fails during an upgrade, when no member can expire, and for a user who may not see the times.
+		ttls, _ := c.do(append([]string{"SPTTL", string(in.Key), "MEMBERS", strconv.Itoa(len(members))}, members...)...)
+		if slices.ContainsFunc(ttls.Elems, func(ttl resp.Value) bool { return ttl.Int >= 0 }) {
+			for _, ttl := range ttls.Elems {
+				page.FieldTTLs = append(page.FieldTTLs, ttl.Int)
+			}
+		}
+	}
+	page.Rows, page.Next = cells(members, 1), next
+	return err
 }
 
 func decimal(n int64) string { return strconv.FormatInt(n, 10) }

@@ -85,7 +85,7 @@ func (s *Service) Serve(ctx context.Context, r *Request) ([]byte, error) {
 	for _, w := range r.Watches {
 		r.Watched = append(r.Watched, w.Slot)
 	}
-	r.Groups = s.store.Groups()
+	r.Groups, r.Level = s.store.Groups(), s.node.View().FeatureLevel
 	p, refusal := s.planner.Plan(&r.Request)
 	if refusal != "" {
 		return nil, refusal

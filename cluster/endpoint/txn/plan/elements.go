@@ -7,6 +7,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/endpoint/txn"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/feature"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -142,6 +143,11 @@ func (b *builder) moveMember(c Command) {
 	b.probe(c.DB, true, "SCARD", from)
 	b.probe(c.DB, true, "SCARD", to)
 	b.probe(c.DB, true, "SISMEMBER", from, member)
+	membersExpire := b.request.level() >= feature.Release012
+	if membersExpire {
+		b.probe(c.DB, true, "SPEXPIRETIME", from, wordMembers, decimal(1), member)
+		b.probe(c.DB, true, "SPEXPIRETIME", to, wordMembers, decimal(1), member)
+	}
 	b.planned(c, func(probed [][]byte) ([]txn.Op, merge) {
 		switch source, target, isMember := probed[0], probed[1], probed[2]; {
 		case isError(source), number(source) == 0:
@@ -151,7 +157,21 @@ func (b *builder) moveMember(c Command) {
 		case number(isMember) == 0:
 			return nil, fixed(isMember)
 		default:
-			return []txn.Op{b.newOp(c.DB, "SREM", from, member), receiving(b.newOp(c.DB, "SADD", to, member))}, fixed(isMember)
+			add := b.newOp(c.DB, "SADD", to, member)
+			if membersExpire && memberTime(probed[3]) > 0 {
+				add = b.newOp(c.DB, "SADDEX", to, []byte("PXAT"), decimal(memberTime(probed[3])), wordMembers, decimal(1), member)
+			} else if membersExpire && memberTime(probed[4]) > 0 {
+				add = b.newOp(c.DB, "SADDEX", to, wordMembers, decimal(1), member)
+			}
+			return []txn.Op{b.newOp(c.DB, "SREM", from, member), receiving(add)}, fixed(isMember)
 		}
 	})
+}
+
+var wordMembers = []byte("MEMBERS")
+
+// memberTime reads the reply to SPEXPIRETIME for one member.
+func memberTime(reply []byte) int64 {
+	_, times := cutHeader(reply)
+	return number(times)
 }

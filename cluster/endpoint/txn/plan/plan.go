@@ -4,6 +4,7 @@ package plan
 
 import (
 	"bytes"
+	"cmp"
 	"math"
 	"slices"
 	"strconv"
@@ -15,6 +16,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/forwarding"
+	"github.com/sextantdb/sextant/store/feature"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -52,6 +54,8 @@ type Request struct {
 	Login    forwarding.Login
 	Proto    int
 	Groups   *slot.Groups
+	// Level is the cluster's feature level. 0 stands for feature.Latest.
+	Level feature.Level
 	// Scripts are the scripts of its EVALSHA commands, as far as the entry node knows them.
 	Scripts [][]byte
 	// Advise, if set, returns the advice on key groups for a script that has failed because it needs these keys in one slot.
@@ -76,6 +80,8 @@ type Request struct {
 	linked  []extraKey
 	derived derivedKeys
 }
+
+func (r *Request) level() feature.Level { return cmp.Or(r.Level, feature.Latest) }
 
 // Plan is the way to run a Request.
 type Plan struct {

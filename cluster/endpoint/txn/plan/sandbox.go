@@ -71,6 +71,7 @@ func (x *sandbox) checkMemory() {
 
 func (x *sandbox) run(nowMs int64) (outcomes []outcome) {
 	x.recorder.box = x
+	x.disp.SetFeatureLevel(x.request.level()) // the owners store the results unchecked
 	x.exec.AssumeFull(x.request.Full)
 	x.exec.ServeReader(x.request.Reader)
 	x.exec.ChargeScripts(x.request.derived.spent)

@@ -11,6 +11,7 @@ import (
 	"github.com/sextantdb/sextant/resp/dispatch"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/feature"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -30,6 +31,7 @@ var onlyStripe = []slot.Slot{0}
 // scratch is a private keyspace with the server's commands.
 type scratch struct {
 	store    *store.Store
+	disp     *dispatch.Dispatcher
 	client   *dispatch.Local
 	exec     *dispatch.Executor
 	recorder recorder
@@ -87,10 +89,11 @@ func (p *scratchPool) use(f func(*scratch) []byte) []byte {
 		}
 		s = &scratch{store: st}
 		d := dispatch.New(dispatch.Options{Table: p.table, Store: st, ACL: acl.NewList(), Events: &s.recorder, DeniedCall: s.recorder.denied})
-		s.client, s.exec = d.NewLocal(0, session.Internal), d.NewExecutor()
+		s.disp, s.client, s.exec = d, d.NewLocal(0, session.Internal), d.NewExecutor()
 	}
 	s.nowMs, s.proto = beforeAnyExpiry, resp.RESP2
 	reply := f(s)
+	s.disp.SetFeatureLevel(feature.Latest)
 	if s.store.UsedBytes() > scratchKeptBytes {
 		s.store.Close()
 		s = nil

@@ -29,7 +29,7 @@ func (n *Node) registerStats(s *stat.Section, keyspace *stat.Sample[store.Stats]
 	s.Counted("rejected_connections", "connections turned away at maxclients", &net.Rejected)
 	n.Repl.RegisterStats(s)
 	keyspace.Int("expired_keys", "keys deleted on expiry", stat.Count, func(k store.Stats) int64 { return k.ExpiredKeys })
-	keyspace.Int("expired_subkeys", "hash fields deleted on expiry", stat.Count, func(k store.Stats) int64 { return k.ExpiredFields })
+	keyspace.Int("expired_subkeys", "hash fields and set members deleted on expiry", stat.Count, func(k store.Stats) int64 { return k.ExpiredFields })
 	s.Float("expired_stale_perc", "estimated percentage of keys with a TTL that have expired but are not deleted yet", stat.Gauge, 2, n.StalePercent)
 	s.Counted("expired_time_cap_reached_count", "expiry rounds that ran out of time", &d.ExpireStopped)
 	s.Int("expire_cycle_cpu_milliseconds", "time spent in expiry rounds", stat.Count, func() int64 { return d.ExpireNs.Load() / 1e6 })

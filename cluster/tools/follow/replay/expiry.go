@@ -14,7 +14,7 @@ import (
 // that only a replica can apply, and each step whose data may carry an expiry time that Expiries does not see.
 func ForPlainClient(steps []Step) (plain []Step) {
 	for _, s := range steps {
-		if s.Argv != nil && (s.Argv[0] == "RESTORE" || s.Argv[0] == "XADD" && slices.ContainsFunc(s.Argv[2:], isIdempotenceOption)) {
+		if s.Argv != nil && (slices.Contains(hidesExpiry, s.Argv[0]) || s.Argv[0] == "XADD" && slices.ContainsFunc(s.Argv[2:], isIdempotenceOption)) {
 			s.Argv = nil
 		}
 		plain = append(plain, Step{Key: s.Key, Argv: s.Argv})
@@ -24,6 +24,8 @@ func ForPlainClient(steps []Step) (plain []Step) {
 	}
 	return plain
 }
+
+var hidesExpiry = []string{"RESTORE", "SADDEX", "SPEXPIREAT", "SPERSIST"}
 
 func isIdempotenceOption(word string) bool {
 	return strings.EqualFold(word, "IDMP") || strings.EqualFold(word, "IDMPAUTO")
@@ -48,7 +50,7 @@ func (f *filter) has(key string) bool {
 }
 
 // Expiries remembers which keys may have had an expiry time. The target runs a command later than the source did, so such a key
-// or hash field may have expired in between, and the command would then have a different result.
+// or element may have expired in between, and the command would then have a different result.
 type Expiries struct{ keys, fields filter }
 
 // Note records a key that is copied to the target.
@@ -56,7 +58,7 @@ func (x *Expiries) Note(rec *rdb.Record) {
 	if rec.ExpireAt != 0 {
 		x.keys.add(string(rec.Key))
 	}
-	if rec.Value.TimedFields() {
+	if rec.Value.TimedFields() || rec.Value.TimedMembers() {
 		x.fields.add(string(rec.Key))
 	}
 }
@@ -69,6 +71,9 @@ func (x *Expiries) Probes(s Step) (probes [][]string) {
 		probes = append(probes, []string{"PEXPIRETIME", s.Key.Name})
 		if fields := fieldsRead(s.Argv); timedFields && len(fields) > 0 {
 			probes = append(probes, append([]string{"HPEXPIRETIME", s.Key.Name, "FIELDS", strconv.Itoa(len(fields))}, fields...))
+		}
+		if timedFields && s.Argv[0] == "SADD" { // it keeps the time of a member that exists
+			probes = append(probes, append([]string{"SPEXPIRETIME", s.Key.Name, "MEMBERS", strconv.Itoa(len(s.Argv) - 2)}, s.Argv[2:]...))
 		}
 	}
 	// Apart from SET and RESTORE, every command that sets an expiry time has EX in its name.

@@ -18,6 +18,7 @@ func TestProbes(t *testing.T) {
 		{"HPEXPIREAT k 5 FIELDS 1 f", "PEXPIRETIME k"},
 		{"HINCRBY k f 1", "PEXPIRETIME k;HPEXPIRETIME k FIELDS 1 f"},
 		{"HSETEX k KEEPTTL FIELDS 2 f 1 g 2", "PEXPIRETIME k;HPEXPIRETIME k FIELDS 2 f g"},
+		{"SADD k a b", "PEXPIRETIME k;SPEXPIRETIME k MEMBERS 2 a b"},
 		{"HSETEX k PXAT 5 FIELDS 1 f 1", "PEXPIRETIME k"},
 	} {
 		var got []string

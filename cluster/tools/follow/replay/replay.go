@@ -40,9 +40,12 @@ func (s Step) EndsValue() bool {
 // A change of a compaction rule has only Both.
 type Move struct {
 	To   Key
-	Push string   // the command that adds the popped element to To; "" if the whole value moves
+	Push string   // the command that adds the removed element to To; "" if the whole value moves
 	Both []string // does both halves, if the keys share a slot and a database
 }
+
+// addExpiring is the Push of a set member.
+const addExpiring = "SADDEX"
 
 // Effect is what one command of the stream does to the data.
 type Effect struct {
@@ -98,6 +101,13 @@ func Translate(t split.Table, db int, argv []string) (e Effect, err error) {
 	case (name == "TS.CREATERULE" || name == "TS.DELETERULE") && n >= 2:
 		recopy(args[0]) // unless the target can run the command on both keys
 		e.Steps[0].Move = &Move{To: Key{db, args[1]}, Both: argv}
+	case name == "SMOVE" && n == 3 && args[0] != args[1] && t[addExpiring].SoleKey > 0: // the member takes its expiry time along
+		run("SREM", args[0], args[2])
+		e.Steps[0].Move = &Move{To: Key{db, args[1]}, Push: addExpiring, Both: argv}
+	case name == "BITCONVERT" && n == 1: // Redis lists neither this command nor the next
+		run("APPEND", args[0], "")
+	case name == "BITROAROP" && n > 1:
+		recopy(args[1])
 	case roundsJSON(name, args), n > 0 && slices.Contains(irreproducible, name):
 		recopy(args[0])
 	case name == "RESTORE" && n > 2 && args[2] != "" && args[2][0] == rdb.TypeModule2: // the import inspects such values

@@ -139,11 +139,26 @@ func (r *Replayer) inherit(s Step, offset int64) {
 	}
 }
 
+// addMember returns the command that adds a member with the time in a reply to SPEXPIRETIME, or nil if that did not find it.
+func addMember(key, member string, times resp.Value) []string {
+	const permanent = -1
+	switch {
+	case len(times.Elems) != 1 || times.Elems[0].Int < permanent:
+		return nil
+	case times.Elems[0].Int == permanent:
+		return []string{addExpiring, key, "MEMBERS", "1", member}
+	}
+	return []string{addExpiring, key, "PXAT", strconv.FormatInt(times.Elems[0].Int, 10), "MEMBERS", "1", member}
+}
+
 func (r *Replayer) moveAcrossSlots(s Step, offset int64) {
 	m, take := s.Move, [][]string{s.Argv}
-	if m.Push == "" {
+	switch m.Push {
+	case "":
 		take = [][]string{{"DUMP", s.Key.Name}, {"PEXPIRETIME", s.Key.Name}, s.Argv}
 		r.valueMoves++
+	case addExpiring:
+		take = [][]string{{"SPEXPIRETIME", s.Key.Name, "MEMBERS", "1", s.Argv[2]}, s.Argv}
 	}
 	var taken bool
 	var put []string // stays nil if the data is unknown
@@ -157,6 +172,8 @@ func (r *Replayer) moveAcrossSlots(s Step, offset int64) {
 			switch {
 			case !found(replies) || r.exceptions.Skips(s.Key, offset):
 				r.exceptions.MarkStale(s.Key)
+			case m.Push == addExpiring:
+				put = addMember(m.To.Name, s.Argv[2], replies[0])
 			case m.Push != "":
 				put = []string{m.Push, m.To.Name, replies[0].Text()}
 			default:
