@@ -1,8 +1,8 @@
 package store
 
 import (
-	"bytes"
 	"encoding/binary"
+	"slices"
 
 	"github.com/sextantdb/sextant/store/arena"
 	"github.com/sextantdb/sextant/store/value"
@@ -89,7 +89,10 @@ func (t *Txn) fieldsDue(p *place) bool {
 }
 
 // FieldsDue reports whether e still has expired fields that the view hides. A lookup removes only fieldStep of them.
-func (e Entry) FieldsDue() bool { return e.st.fieldExpiry(e.b) < e.t.now && e.t.view != ViewStream }
+func (e Entry) FieldsDue() bool {
+	mayHide := e.t.view == ViewReplica || e.t.view == ViewPrimary && len(e.t.fieldNotes) > 0
+	return mayHide && e.st.fieldExpiry(e.b) < e.t.now
+}
 
 // ExpireFields removes those of the named fields of key that have expired. A write to these fields then has the same effect on
 // a replica, which ignores the time. It invalidates entries.
@@ -108,15 +111,17 @@ func (t *Txn) ExpireAllFields(key []byte) {
 	}
 }
 
+// keepForNote returns a copy of name that is valid until the notes are cleared.
+func (t *Txn) keepForNote(name []byte) []byte {
+	t.noteBytes = append(t.noteBytes, name...)
+	return slices.Clip(t.noteBytes[len(t.noteBytes)-len(name):])
+}
+
 // dropFields removes fields of the hash at p, which is key, that have expired: those among names, or
 // any fieldStep of them if names is nil. Without a field the key goes too; p.b is nil then. It returns how many they were.
 func (t *Txn) dropFields(p *place, key []byte, names [][]byte) int {
-	n := FieldNote{DB: t.dbOf(p.space), Type: entryType(p.b), Key: bytes.Clone(key)}
-	var text []byte // backs n.Fields; earlier ones stay valid when it is reallocated
-	note := func(field []byte) {
-		text = append(text, field...)
-		n.Fields = append(n.Fields, text[len(text)-len(field):])
-	}
+	n, first := FieldNote{DB: t.dbOf(p.space), Type: entryType(p.b), Key: t.keepForNote(key)}, len(t.fieldNames)
+	note := func(field []byte) { t.fieldNames = append(t.fieldNames, t.keepForNote(field)) }
 	t.changing(p)
 	off, _ := inlineAt(p.b)
 	var o value.Object
@@ -137,6 +142,7 @@ func (t *Txn) dropFields(p *place, key []byte, names [][]byte) int {
 			note(name)
 		}
 	}
+	n.Fields = slices.Clip(t.fieldNames[first:])
 	if o == nil {
 		t.fieldScratch = e.Scratch()
 	}

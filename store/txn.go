@@ -58,6 +58,7 @@ type Txn struct {
 	edits []edit // objects given out by Edit, settled at End
 
 	fieldNotes   []FieldNote
+	fieldNames   [][]byte // backs their Fields
 	fieldScratch []byte
 	dropping     bool // dropFields is at work
 	retyped      bool // see Retyped
@@ -231,10 +232,12 @@ func (t *Txn) reset(s *Store, nowMs int64) {
 	t.Forget()
 	t.upcoming, t.nextKnown = nil, 0
 	t.notes, t.touched, t.reported = t.notes[:0], t.touched[:0], 0
-	t.fieldNotes, t.decompressed, t.leftPlain, t.relievedAt = nil, t.decompressed[:0], 0, 0
+	t.fieldNotes, t.fieldNames = t.fieldNotes[:0], t.fieldNames[:0]
+	t.decompressed, t.leftPlain, t.relievedAt = t.decompressed[:0], 0, 0
 	t.noteBytes, t.touchedKeys = t.noteBytes[:0], t.touchedKeys[:0]
-	if cap(t.notes)+cap(t.touched) > maxNotesKept || cap(t.noteBytes)+cap(t.touchedKeys) > maxNotesKept*16 {
+	if cap(t.notes)+cap(t.touched)+cap(t.fieldNames)/2 > maxNotesKept || cap(t.noteBytes)+cap(t.touchedKeys) > maxNotesKept*16 {
 		t.notes, t.touched, t.noteBytes, t.touchedKeys, t.scratch = nil, nil, nil, nil, nil
+		t.fieldNotes, t.fieldNames = nil, nil
 	}
 	if tracks := s.tracksKeys.Load(); tracks || t.tracker.enabled {
 		t.tracker.reset(tracks)
@@ -431,7 +434,7 @@ func (t *Txn) HasExpired() bool { return len(t.notes)+len(t.fieldNotes) > 0 }
 
 // ClearExpired forgets the notes of Expired and ExpiredFields, after they have been propagated.
 func (t *Txn) ClearExpired() {
-	t.notes, t.noteBytes, t.fieldNotes = t.notes[:0], t.noteBytes[:0], nil
+	t.notes, t.noteBytes, t.fieldNotes, t.fieldNames = t.notes[:0], t.noteBytes[:0], t.fieldNotes[:0], t.fieldNames[:0]
 }
 
 // Touched is every key changed or expired in this Txn, in order, with repetitions, but for the

@@ -133,6 +133,9 @@ func sourceServers(t *testing.T) []string {
 
 // newPeerGrid starts and forms a cluster of Redis or Valkey servers.
 func newPeerGrid(t *testing.T, server string, replicas int, directives ...string) *grid {
+	if strings.HasPrefix(proc.PeerOf(server), "redis-server=8.12") { // it does not start without TLS otherwise
+		directives = append(directives, "--cluster-bus-port-protected-mode", "no")
+	}
 	g := &grid{proc.NewCluster(t, append([]string{"--repl-diskless-sync-delay", "0"}, directives...)...)}
 	g.Program = server
 	g.StartNodes(3 + 3*replicas)

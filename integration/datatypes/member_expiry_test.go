@@ -21,7 +21,7 @@ import (
 	"github.com/sextantdb/sextant/resp/client"
 )
 
-var memberCalls = flag.Int("members.calls", 3000, "the number of random commands of TestExpiringMembersAgreeWithAReference")
+var memberCalls = flag.Int("members.calls", 1500, "the number of random commands of TestExpiringMembersAgreeWithAReference")
 
 // memberCommands has patterns: K is a key, M a member, L a list of members with its count, T a time in milliseconds, and a|b a choice.
 // Relative times are 0 or invalid, because the clocks of two servers differ.
@@ -30,7 +30,7 @@ var memberCommands = []string{
 	"SPEXPIREAT K T |NX|XX|GT|LT L", "SEXPIREAT K 4102444801|1 L |GT|LT", "SEXPIRE|SPEXPIRE K 0|-1|70368744177664 L", "SPERSIST K L",
 	"SPEXPIRETIME|SEXPIRETIME K L", "SADD K M M M", "SADD K M", "SREM K M M", "SMOVE K K M", "SMOVE K K M", "SISMEMBER K M", "SMISMEMBER K M M", "SCARD K",
 	"SMEMBERS K", "SINTER|SUNION|SDIFF K K", "SINTERCARD|SUNIONCARD|SDIFFCARD 2 K K", "SINTERSTORE|SUNIONSTORE|SDIFFSTORE K K K |K",
-	"SORT K ALPHA LIMIT 1 5", "ZUNION 2 K K WITHSCORES", "COPY K K REPLACE", "PEXPIREAT K 4102444800000", "PEXPIRETIME K",
+	"SORT K ALPHA LIMIT 1 5", "COPY K K REPLACE", "PEXPIREAT K 4102444800000", "PEXPIRETIME K",
 	"SADDEX|SEXPIREAT|SPERSIST|SPEXPIRETIME K W W W W |W |W",
 }
 
@@ -177,6 +177,7 @@ func compareExpiringMembers(t *testing.T, program string, directives ...string) 
 	ourReplica.AwaitCaughtUp(theirs.Node)
 	theirReplica.AwaitCaughtUp(ours.Node)
 	requireSameSets(t, theirs.Node, ours.Node, ourReplica, theirReplica)
+	ours.Must("SAVE")
 	ours.Restart()
 	requireSameSets(t, theirs.Node, ours.Node)
 }

@@ -23,6 +23,8 @@ type Command struct {
 	Flags Flags
 	// Scope narrows the flag WholeDB.
 	Scope Scope
+	// ElementLast says that the last argument names an element of the key's value, rather than the one after the key. It guides prefetching.
+	ElementLast bool
 	// Keys says where the keys stand and how they are used; see KeySpec.
 	Keys []KeySpec
 	// Args is the argument grammar in the notation of grammar.go, as one would write the

@@ -88,6 +88,9 @@ func (w *worker) foresee(db int, argv [][]byte) server.Note {
 		for i := 0; i < len(elements) && k+1+i < len(argv); i++ {
 			elements[i] = argv[k+1+i]
 		}
+		if cmd.ElementLast {
+			elements[0] = argv[len(argv)-1]
+		}
 		spot := w.warm(db, argv[k], elements)
 		return server.Note{w.noteEpoch() | spotted | uint64(spot.Slot), spot.Hash}
 	}

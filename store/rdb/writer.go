@@ -36,7 +36,8 @@ const (
 	// ClaimedVersion is the Redis version that files say they come from.
 	ClaimedVersion = "7.2.4"
 	// ReadsValkey is the newest Valkey whose files are read: a primary from 9.1 on writes for its replica what that version has.
-	ReadsValkey = "9.0.0"
+	// It closes the link without a reason if a key needs a later one, whereas the reader can name that key.
+	ReadsValkey = "9.2.0"
 )
 
 // WriterOptions choose what Redis' rdbcompression and rdbchecksum choose, and the dialect.

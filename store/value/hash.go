@@ -594,8 +594,15 @@ func NextFieldExpiry(typ Type, enc Encoding, payload []byte, o Object) int64 {
 	if o != nil {
 		return cmp.Or(o.(*table).firstTime(), Never)
 	}
-	h := HashView{p: payload, timed: true, bare: typ == Set}
-	return h.nextExpiry()
+	p := listpack.Pack(payload)
+	if p.First() == p.End() {
+		return Never
+	}
+	at := p.Next(p.First())
+	if typ == Hash {
+		at = p.Next(at)
+	}
+	return cmp.Or(p.Get(at).Int, Never)
 }
 
 // CheckListpackEx reports whether a listpack from outside is a hash or set with times: fields, values (in a hash)

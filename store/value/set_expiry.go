@@ -50,10 +50,13 @@ func (s *SetView) Hides() bool { return s.now != 0 }
 
 // NextExpiry is the earliest expiry time of a member, hidden or not, or Never.
 func (s *SetView) NextExpiry() int64 {
-	if !s.timed && (s.t == nil || s.t.times == nil) {
-		return Never
+	switch {
+	case s.t != nil && s.t.firstTime() != 0:
+		return s.t.firstTime()
+	case s.timed:
+		return NextFieldExpiry(Set, ListpackEx, s.p, nil)
 	}
-	return s.asHash().NextExpiry()
+	return Never
 }
 
 // Expires reports whether a member has an expiry time.

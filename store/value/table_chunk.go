@@ -3,6 +3,7 @@ package value
 import (
 	"bytes"
 	"encoding/binary"
+	"math"
 	"slices"
 	"unsafe"
 
@@ -140,13 +141,25 @@ func (c *chunkHead) noteTime(was, at int64) {
 	if was == 0 || was != c.next {
 		return
 	}
-	c.next = 0
+	c.next = c.earliest(was)
+}
+
+// earliest returns the earliest expiry time of an item, or 0. REQUIRES: none is before floor.
+func (c *chunkHead) earliest(floor int64) int64 {
+	data, least := c.data(), uint64(math.MaxUint64) // of the times minus 1, so that 0 comes last
 	for _, off := range c.offs() {
-		c.next = earlier(c.next, c.time(int(off)))
-		if c.next == was {
-			return
+		var at uint64
+		if head := data[off]; head&(0x80|timed|isBig) == timed { // a short key
+			at = binary.LittleEndian.Uint64(data[int(off)+1+int(head>>2):])
+		} else if head&timed != 0 {
+			at = uint64(c.time(int(off)))
 		}
+		if at == uint64(floor) {
+			return floor
+		}
+		least = min(least, at-1)
 	}
+	return int64(least + 1)
 }
 
 // begin adds an item of size bytes and returns them to be filled. REQUIRES: the chunk has room.

@@ -77,6 +77,7 @@ func (f family) expiryCommands() []command.Command {
 	}
 	for i := range entries {
 		entries[i].Since, entries[i].Level, entries[i].Doc.Complexity = "8.12.0", feature.Release012, "O(n) for n members"
+		entries[i].ElementLast = true
 	}
 	return entries
 }
@@ -245,9 +246,11 @@ func (f family) saddex(c *command.Ctx) {
 
 // propagateAdd propagates that the set has members with an expiry time, 0 for never.
 func propagateAdd(c *command.Ctx, key []byte, at int64, members [][]byte) {
-	if at == 0 {
+	switch {
+	case c.Effects.Off:
+	case at == 0:
 		propagateMembers(c, members, wordSAddEx, key)
-	} else {
+	default:
 		propagateMembers(c, members, wordSAddEx, key, wordPXAt, expiry.ScratchInt(c, at))
 	}
 }

@@ -18,7 +18,7 @@ import (
 // One lookup removes only some of the expired members. The client must not see the rest, and a replica, which sees them, must reach
 // the same state.
 func TestCommandsDuringAMassExpiry(t *testing.T) {
-	const expired, lookupsOfAWrite = 6000, 6
+	const expired, mostEffects = 6000, 7
 	var members []string
 	for i := range expired {
 		members = append(members, "m"+strconv.Itoa(i))
@@ -63,7 +63,7 @@ func TestCommandsDuringAMassExpiry(t *testing.T) {
 			require.Equal(t, c.reply, reply, c.line)
 		}
 		if !c.sweeps {
-			require.LessOrEqual(t, len(r.Effects), lookupsOfAWrite, c.line)
+			require.LessOrEqual(t, len(r.Effects), mostEffects, c.line)
 		}
 		for range expired / 500 {
 			do("EXISTS", "s")

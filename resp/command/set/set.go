@@ -202,7 +202,7 @@ type edit struct {
 	found   bool        // the set existed
 	inPlace bool        // it is a large set
 	entry   store.Entry // if inPlace
-	earlier bool        // it may expire sooner than before
+	earlier bool        // it is a large set, and may expire sooner than before
 }
 
 // change begins to change the set at key, which a lookup has found or not. Only save counts as a change.
@@ -225,7 +225,7 @@ func (f family) change(c *command.Ctx, key []byte, e store.Entry, found bool) (e
 
 // put is SetEdit.Put.
 func (e *edit) put(member []byte, at int64) (was int64, added bool) {
-	e.earlier = e.earlier || at != 0 && at < e.NextExpiry()
+	e.earlier = e.earlier || e.inPlace && at != 0 && at < e.NextExpiry()
 	return e.Put(member, at)
 }
 
@@ -239,7 +239,7 @@ func save(c *command.Ctx, key []byte, e *edit) {
 		return
 	}
 	put(c, key, &e.SetEdit, store.KeepTTL)
-	if e.inPlace && e.earlier {
+	if e.earlier {
 		c.Txn.NoteFieldExpiry(key)
 	}
 	if !e.found {
