@@ -221,10 +221,13 @@ func (s *Runner) BeginStepping(r command.ScriptRules) resp.Error {
 
 // closedGates returns the closed gates that apply to the running script.
 func (s *Runner) closedGates() gate.Set {
-	if !s.caller.Gated {
+	switch {
+	case s.caller.Gated:
+		return s.in.Gates.Closed()
+	case s.caller.Replayed:
 		return 0
 	}
-	return s.in.Gates.Closed()
+	return s.in.Gates.Closed() & gate.LevelBits // the admission of a transaction cannot foresee what its script calls
 }
 
 func (s *Runner) refuseRun(r command.ScriptRules, gates gate.Set, oom bool) resp.Error {
