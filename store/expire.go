@@ -227,15 +227,18 @@ func (t *Txn) expireSegment(st *stripe, space int, tab *table) (deleted, looked 
 		var pl place
 		b := st.entryAt(w)
 		t.s.findKey(&pl, space, entryKey(b))
-		if !t.expired(b) {
-			looked += t.dropFields(&pl, entryKey(b), nil)
-			if pl.b != nil {
-				continue
-			}
-		} else {
+		switch {
+		case t.expired(b):
 			t.expire(&pl)
+			deleted++
+		case looked > segmentFields:
+			t.s.noteFields(&pl) // restores the bound, so that the next step continues here
+		default:
+			looked += t.dropFields(&pl, entryKey(b), nil)
+			if pl.b == nil {
+				deleted++
+			}
 		}
-		deleted++
 	}
 	return deleted, looked
 }

@@ -18,6 +18,9 @@ import (
 // which a million fields have expired costs no more than a millisecond.
 const fieldStep = 512
 
+// segmentFields is about how many fields active expiry removes from the keys of one segment before it may release the lock.
+const segmentFields = 4 * fieldStep
+
 // FieldNote names fields of a hash that have been removed because their time had come. Gone says
 // that they were the last ones, and the key with them.
 type FieldNote struct {

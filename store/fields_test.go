@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -247,4 +248,23 @@ func (c fieldSink) PreImage(i *store.Image) {
 	m := map[string]int64{}
 	value.HashOf(i.Encoding, i.Payload, i.Object, 0).EachTimed(func(f, _ []byte, at int64) bool { m[string(f)] = at; return true })
 	c[string(i.Key)] = m
+}
+
+func TestActiveExpiryOfManySmallHashesTakesShortSteps(t *testing.T) {
+	const keys, fields = 100, 100
+	s := open(t)
+	all(s, t0, func(x *store.Txn) {
+		for i := range keys {
+			hashOf(x, fmt.Appendf(nil, "{a}%d", i), value.DefaultLimits(), slices.Repeat([]int64{t0 + 1}, fields)...)
+		}
+	})
+	removed := 0
+	for more := true; more; {
+		all(s, t0+2, func(x *store.Txn) {
+			_, more = x.ActiveExpire(1)
+			require.Less(t, len(x.ExpiredFields()), keys/4)
+			removed += len(x.ExpiredFields())
+		})
+	}
+	require.Equal(t, keys, removed)
 }

@@ -56,8 +56,8 @@ func (c *Ctx) Hash(e store.Entry) value.HashView {
 }
 
 // Set is Hash for a set.
-func (c *Ctx) Set(e store.Entry) value.SetView {
-	s := value.SetOf(e.Content())
+func (c *Ctx) Set(e store.Entry) (s value.SetView) {
+	s = value.SetOf(e.Content())
 	s.HideExpired(c.FieldTime())
 	return s
 }

@@ -541,12 +541,15 @@ func (e *HashEdit) RemoveDue(now int64, limit int, fn func(field []byte)) (n int
 		return 0, false
 	}
 	var digits [20]byte
-	for i := e.p.First(); i != e.p.End() && expired(e.timeAt(i), now); i = e.p.Next(e.timePlace(i)) {
-		if more = n == limit; more {
+	for i := e.p.First(); i != e.p.End(); n++ {
+		ti := e.timePlace(i)
+		due := expired(e.p.Get(ti).Int, now)
+		if !due || n == limit {
+			more = due
 			break
 		}
 		fn(e.p.Get(i).Bytes(digits[:]))
-		n++
+		i = e.p.Next(ti)
 	}
 	e.p = e.p.Delete(e.p.First(), n*e.stride())
 	return n, more

@@ -57,7 +57,12 @@ func (s SetView) Encoding() Encoding {
 }
 
 // Len is the number of members.
-func (s SetView) Len() int {
+func (s SetView) Len() int { return s.count() }
+
+// Len is SetView.Len without a copy of the view.
+func (e *SetEdit) Len() int { return e.count() }
+
+func (s *SetView) count() int {
 	switch {
 	case s.viaHash():
 		return s.asHash().Len()
@@ -72,7 +77,9 @@ func (s SetView) Len() int {
 }
 
 // Has reports whether m is a member.
-func (s SetView) Has(m []byte) bool {
+func (s SetView) Has(m []byte) bool { return s.has(m) }
+
+func (s *SetView) has(m []byte) bool {
 	switch {
 	case s.t != nil:
 		_, at, ok := s.t.get(m)

@@ -40,7 +40,7 @@ func (s *SetView) find(m []byte) int { return s.p.Find(s.p.First(), m, s.stride(
 
 // HideExpired makes the view omit the members that expired before now.
 func (s *SetView) HideExpired(now int64) {
-	if s.NextExpiry() < now {
+	if (s.timed || s.t != nil) && s.NextExpiry() < now {
 		s.now = now
 	}
 }
@@ -65,7 +65,7 @@ func (s SetView) Expires() bool { return s.NextExpiry() != Never }
 // ExpiresAt returns the expiry time of m, 0 for never, and whether it is a member.
 func (s *SetView) ExpiresAt(m []byte) (at int64, ok bool) {
 	if s.t == nil && !s.timed {
-		return 0, s.Has(m)
+		return 0, s.has(m)
 	}
 	return s.asHash().ExpiresAt(m)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"unsafe"
 
+	"github.com/sextantdb/sextant/store/arena"
 	"github.com/sextantdb/sextant/store/internal/pool"
 )
 
@@ -147,6 +148,9 @@ func (c *chunkHead) noteTime(was, at int64) {
 // earliest returns the earliest expiry time of an item, or 0. REQUIRES: none is before floor.
 func (c *chunkHead) earliest(floor int64) int64 {
 	data, least := c.data(), uint64(math.MaxUint64) // of the times minus 1, so that 0 comes last
+	for line := 0; line < len(data); line += 64 {
+		arena.Prefetch(uintptr(unsafe.Pointer(&data[line])))
+	}
 	for _, off := range c.offs() {
 		var at uint64
 		if head := data[off]; head&(0x80|timed|isBig) == timed { // a short key
