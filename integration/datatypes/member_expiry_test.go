@@ -45,10 +45,11 @@ func randomMemberCommand(rnd *rand.Rand) (argv []string) {
 		return all[rnd.IntN(len(all))]
 	}
 	member := func() string {
-		n := strconv.Itoa(rnd.IntN(1 << rnd.IntN(9)))
-		if argv[1] == "ints" || rnd.IntN(2) == 0 {
+		n, kind := strconv.Itoa(rnd.IntN(1<<rnd.IntN(9))), rnd.IntN(400)
+		switch {
+		case argv[1] == "ints" || kind%2 == 0:
 			return n
-		} else if rnd.IntN(200) == 0 {
+		case kind == 1:
 			return longText
 		}
 		return "m" + n

@@ -40,8 +40,6 @@ func (d *Decoder) bitmap() ([]byte, error) {
 // expandBitmap returns the string of size bytes in which the bits of portable are set. That is a number of 32-bit bitmaps, each
 // after the upper half of its positions.
 func expandBitmap(portable []byte, size uint64) (text []byte, ok bool) {
-	// The library panics on some damage. Its Validate is no substitute, because it also rejects runs that are merely wasteful.
-	defer func() { ok = recover() == nil && ok }()
 	const countBytes, upperBytes = 8, 4
 	if len(portable) < countBytes {
 		return nil, false
@@ -55,7 +53,7 @@ func expandBitmap(portable []byte, size uint64) (text []byte, ok bool) {
 		part := roaring.New()
 		n, err := part.FromBuffer(rest[upperBytes:])
 		switch {
-		case err != nil:
+		case err != nil, part.Validate() != nil:
 			return nil, false
 		case part.IsEmpty():
 		case low != nil, binary.LittleEndian.Uint32(rest) != 0, uint64(part.Maximum()) >= 8*size:

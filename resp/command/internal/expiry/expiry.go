@@ -1,5 +1,5 @@
 // Package expiry has the arguments and replies that the commands for the expiry of hash fields and of set members share. It must not
-// know either type.
+// know how either is stored.
 package expiry
 
 import (
@@ -19,14 +19,19 @@ const (
 	Deleted   = 2 // the time had passed
 )
 
-// maxTime is the latest expiry time that Redis allows, in Unix milliseconds.
-const maxTime = 1<<46 - 1
+// latestTime returns the latest expiry time that a call may set, in Unix milliseconds.
+func latestTime(c *command.Ctx) int64 {
+	if c.Cmd.Group == command.Hash { // the limit of Redis 8.8 and of a replica of the previous release
+		return 1<<46 - 2
+	}
+	return 1<<46 - 1
+}
 
 // Time reads argument i as a time in units of unit ms from base. The result is at least 1, because 0 means never. If ok is false,
 // the call has failed.
 func Time(c *command.Ctx, i int, base, unit int64) (at int64, ok bool) {
 	at, ok = c.Int(i)
-	switch {
+	switch maxTime := latestTime(c); {
 	case !ok:
 		return 0, false
 	case at < 0:
