@@ -54,8 +54,8 @@ func randomMemberCommand(rnd *rand.Rand) (argv []string) {
 		}
 		return "m" + n
 	}
-	for word := range strings.FieldsSeq(memberCommands[rnd.IntN(len(memberCommands))]) {
-		switch word = choose(word); word {
+	for choices := range strings.FieldsSeq(memberCommands[rnd.IntN(len(memberCommands))]) {
+		switch word := choose(choices); word {
 		case "":
 		case "K":
 			argv = append(argv, memberKeys[rnd.IntN(len(memberKeys))])

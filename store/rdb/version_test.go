@@ -41,8 +41,8 @@ func TestEveryUnknownTypeAndOpcodeIsRefusedByName(t *testing.T) {
 		reads   func(b int) bool
 		names   map[int]string
 	}{
-		{"REDIS0017", 17, func(b int) bool { return between(b, 22, 32) || b == opNoEvict || b == opHashTemplate }, redisRefusals},
-		{"REDIS0023", 23, func(b int) bool { return between(b, 22, 32) || b == opNoEvict || b == opHashTemplate }, redisRefusals},
+		{"REDIS0017", 17, func(b int) bool { return between(b, 22, 35) || b == opNoEvict || b == opHashTemplate }, redisRefusals},
+		{"REDIS0023", 23, func(b int) bool { return between(b, 22, 35) || b == opNoEvict || b == opHashTemplate }, redisRefusals},
 		{"VALKEY081", 81, func(b int) bool { return b == 22 }, valkeyRefusals},
 		{"VALKEY090", 90, func(b int) bool { return b == 22 }, valkeyRefusals},
 	} {
