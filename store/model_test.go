@@ -20,7 +20,7 @@ import (
 // toy is the least Object: a growing set of strings.
 type toy struct{ items []string }
 
-func (o *toy) Type() value.Type         { return value.Set }
+func (o *toy) Type() value.Type         { return value.ZSet }
 func (o *toy) Encoding() value.Encoding { return value.Hashtable }
 func (o *toy) Len() int                 { return len(o.items) }
 func (o *toy) Clone() value.Object      { return &toy{slices.Clone(o.items)} }
@@ -237,7 +237,7 @@ func (z *sim) step() {
 		begin(key)
 		o, at := &toy{[]string{"one"}}, z.expiry()
 		x.SetObject(key, o, at)
-		z.put(db, key, item{value.Set, value.Hashtable, o.String(), at})
+		z.put(db, key, item{value.ZSet, value.Hashtable, o.String(), at})
 	case op < 36:
 		begin(key)
 		it, ok = z.get(db, key)
