@@ -28,20 +28,20 @@ func TestCommandsDuringAMassExpiry(t *testing.T) {
 		line, reply string
 		sweeps      bool // it may remove all expired members
 	}{
-		{"SCARD s", "2", false},
+		{"SCARD s", "7", false},
 		{"SMISMEMBER s m1 m2 m3 a", "[0, 0, 0, 1]", false},
 		{"SSCAN s 0 COUNT 9999 MATCH m*", `["0", []]`, false},
-		{"SINTERCARD 2 s s", "2", false},
-		{"SORT s ALPHA", `["a", "b"]`, false},
+		{"SINTERCARD 2 s s", "7", false},
+		{"SORT s ALPHA", `["a", "b", "c", "d", "e", "f", "g"]`, false},
 		{"SADD s " + some, "40", false},
 		{"SREM s " + some, "0", false},
 		{"SADDEX s MNX KEEPTTL MEMBERS 40 " + some, "1", false},
 		{"SPERSIST s MEMBERS 4 m1 m2 m3 m4", "[-2, -2, -2, -2]", false},
 		{"SEXPIRE s 9 MEMBERS 4 m1 m2 m3 m4", "[-2, -2, -2, -2]", false},
 		{"SMOVE s d m1", "0", false},
-		{"SPOP s 1", "", false},
-		{"SUNIONSTORE d s", "2", true},
-		{"SORT s ALPHA STORE d", "2", true},
+		{"SPOP s 6", "", false},
+		{"SUNIONSTORE d s", "7", true},
+		{"SORT s ALPHA STORE d", "7", true},
 	} {
 		families := func() [][]command.Command {
 			return append(setup(commandtest.Settings{}), sorting.Commands(sorting.Options{Limits: value.UsualLimits}))
@@ -55,7 +55,7 @@ func TestCommandsDuringAMassExpiry(t *testing.T) {
 			}
 			return r
 		}
-		do("SADD", "s", "a", "b")
+		do("SADD", "s", "a", "b", "c", "d", "e", "f", "g")
 		do(slices.Concat([]string{"SADDEX", "s", "PX", "5", "MEMBERS", strconv.Itoa(expired)}, members)...)
 		bench.Now += 10
 		r := do(strings.Fields(c.line)...)
