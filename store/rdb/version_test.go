@@ -41,8 +41,8 @@ func TestEveryUnknownTypeAndOpcodeIsRefusedByName(t *testing.T) {
 		reads   func(b int) bool
 		names   map[int]string
 	}{
-		{"REDIS0017", 17, func(b int) bool { return between(b, 22, 32) || b == opNoEvict || b == opHashTemplate }, redisRefusals},
-		{"REDIS0023", 23, func(b int) bool { return between(b, 22, 32) || b == opNoEvict || b == opHashTemplate }, redisRefusals},
+		{"REDIS0017", 17, func(b int) bool { return between(b, 22, 35) || b == opNoEvict || b == opHashTemplate }, redisRefusals},
+		{"REDIS0023", 23, func(b int) bool { return between(b, 22, 35) || b == opNoEvict || b == opHashTemplate }, redisRefusals},
 		{"VALKEY081", 81, func(b int) bool { return b == 22 }, valkeyRefusals},
 		{"VALKEY090", 90, func(b int) bool { return b == 22 }, valkeyRefusals},
 	} {
@@ -79,8 +79,7 @@ func TestEveryUnknownTypeAndOpcodeIsRefusedByName(t *testing.T) {
 
 var (
 	redisRefusals = map[int]string{
-		6: "Pre-release module", 33: "roaring-bitmap", 34: "set-listpack-with-member-expiry", 35: "set-hashtable-with-member-expiry",
-		36: "gcra", 243: "key metadata", 246: "Pre-release function",
+		6: "Pre-release module", 36: "gcra", 243: "key metadata", 246: "Pre-release function",
 	}
 	valkeyRefusals = map[int]string{6: "Pre-release module", 23: "path-hash", 242: "inline commands", 243: "slot migration", 246: "Pre-release function"}
 )

@@ -3,9 +3,11 @@ package value
 import (
 	"bytes"
 	"encoding/binary"
+	"math"
 	"slices"
 	"unsafe"
 
+	"github.com/sextantdb/sextant/store/arena"
 	"github.com/sextantdb/sextant/store/internal/pool"
 )
 
@@ -140,13 +142,28 @@ func (c *chunkHead) noteTime(was, at int64) {
 	if was == 0 || was != c.next {
 		return
 	}
-	c.next = 0
-	for _, off := range c.offs() {
-		c.next = earlier(c.next, c.time(int(off)))
-		if c.next == was {
-			return
-		}
+	c.next = c.earliest(was)
+}
+
+// earliest returns the earliest expiry time of an item, or 0. REQUIRES: none is before floor.
+func (c *chunkHead) earliest(floor int64) int64 {
+	data, least := c.data(), uint64(math.MaxUint64) // of the times minus 1, so that 0 comes last
+	for line := 0; line < len(data); line += 64 {
+		arena.Prefetch(uintptr(unsafe.Pointer(&data[line])))
 	}
+	for _, off := range c.offs() {
+		var at uint64
+		if head := data[off]; head&(0x80|timed|isBig) == timed { // a short key
+			at = binary.LittleEndian.Uint64(data[int(off)+1+int(head>>2):])
+		} else if head&timed != 0 {
+			at = uint64(c.time(int(off)))
+		}
+		if at == uint64(floor) {
+			return floor
+		}
+		least = min(least, at-1)
+	}
+	return int64(least + 1)
 }
 
 // begin adds an item of size bytes and returns them to be filled. REQUIRES: the chunk has room.
@@ -278,15 +295,25 @@ func (t *table) dropStr(c *chunk, at int) int {
 }
 
 // addItem adds an item. REQUIRES: c is not full and has no such key.
-func (t *table) addItem(c *chunk, h uint64, key, val []byte) {
+func (t *table) addItem(c *chunk, h uint64, key, val []byte, at int64) {
 	size := storedBytes(key)
 	if t.hasValues() {
 		size += storedBytes(val)
 	}
+	if at != 0 {
+		size += timeBytes
+	}
 	if c.n == c.rows || int(c.used)+size > c.room() {
 		t.reallocate(c, int(c.n)+1, int(c.used)+size)
 	}
-	if rest := t.putStr(c, c.begin(c.tag(h), size), key); t.hasValues() {
+	item := c.begin(c.tag(h), size)
+	rest := t.putStr(c, item, key)
+	if at != 0 {
+		item[0] |= timed
+		binary.LittleEndian.PutUint64(rest, uint64(at))
+		rest, c.next = rest[timeBytes:], earlier(c.next, at)
+	}
+	if t.hasValues() {
 		t.putStr(c, rest, val)
 	}
 }
@@ -340,19 +367,18 @@ func (t *table) setItemTime(c *chunk, i int, at int64) {
 	c.noteTime(was, at)
 }
 
-// removeItem removes item number i.
-func (t *table) removeItem(c *chunk, i int) {
+// cutItem removes item number i. The caller must update c.next.
+func (t *table) cutItem(c *chunk, i int) {
 	tags, offs := c.tags(), c.offs()
 	from := int(offs[i])
-	was, end := c.time(from), t.dropStr(c, from)
+	end := t.dropStr(c, from)
 	if t.hasValues() {
 		end = t.dropStr(c, end)
 	}
 	c.n--
 	tags[i], offs[i] = tags[c.n], offs[c.n]
 	t.splice(c, from, end, 0)
-	c.noteTime(was, 0)
-	t.trim(c)
+	t.n--
 }
 
 // trim shrinks a chunk that is less than half full.
