@@ -29,6 +29,7 @@ const (
 	laneBulk                // large requests, and those of a client whose recent replies were large
 	laneCalls               // the calls of handlers, which must get through while a script holds up the fast lane
 	laneProbes              // the monitor's probes
+	laneQueries             // see Endpoint.Ask
 
 	// The first three lanes, for the reads that any copy may serve.
 	laneReadFast
@@ -47,7 +48,7 @@ func (in lane) forReads(anyCopy bool) lane {
 
 // defers reports whether replies may overtake each other in the lane. That needs requests which the owner answers at once.
 func (in lane) defers() bool {
-	return in == laneFast || in == laneBulk || in == laneReadFast || in == laneReadBulk
+	return in == laneFast || in == laneBulk || in == laneQueries || in == laneReadFast || in == laneReadBulk
 }
 
 // peer is a node as one loop sees it. Owned by the loop.

@@ -220,6 +220,7 @@ func (c *testConn) Push([]byte)                      {}
 func (c *testConn) TakePushes()                      {}
 func (c *testConn) SetProto(int)                     {}
 func (c *testConn) SetPubSub(bool)                   {}
+func (c *testConn) LoopIndex() int                   { return 0 }
 func (c *testConn) Throttle() func()                 { return nil }
 func (c *testConn) PeekRequests(func([][]byte) bool) {}
 

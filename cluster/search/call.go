@@ -36,6 +36,7 @@ type call struct {
 	denial    atomic.Pointer[command.Denial] // see deny
 	logDenial func(command.Denial)           // set before finish
 	dropping  *catalog.Index                 // the index whose documents the command has deleted, or nil
+	spent     time.Duration                  // by a scatter that has failed; it counts toward the timeout
 
 	// Set if the command runs in place, with all stripes held.
 	host     *command.Ctx
@@ -43,9 +44,9 @@ type call struct {
 	replayed bool // it comes from the primary or the AOF
 }
 
-// handler runs a command on its own goroutine, unless inline answers it. inline may be nil. The command runs in place if the caller
-// cannot wait, or if it writes to the journal.
-func (s *Service) handler(run func(*call) error, inline inlineAttempt) func(*command.Ctx) {
+// handler runs a command on its own goroutine, unless inline answers it, or a scatter that plan has prepared. Both may be nil. The
+// command runs in place if the caller cannot wait, or if it writes to the journal.
+func (s *Service) handler(run func(*call) error, inline inlineAttempt, plan scatterPlan) func(*command.Ctx) {
 	return func(host *command.Ctx) {
 		c := &call{s: s, ctx: s.ctx, cmd: host.Cmd, argv: host.Argv, in: host.Selection(), out: host.Out, budget: budget{s: s}}
 		c.replayed = host.Obeys()
@@ -60,9 +61,11 @@ func (s *Service) handler(run func(*call) error, inline inlineAttempt) func(*com
 		switch {
 		case size > maxCallBytes && c.cmd.Flags&command.Admin == 0:
 			host.Fail(resp.Errorf("ERR the request exceeds the limit of %d bytes", ft.MaxRequestBytes))
+		case mayWait && s.cluster != nil && c.cmd.Name == shardCommand && isBrief(c.argv[1]):
+			c.answerBrief(host.Txn, size)
 		case mayWait && (s.cluster != nil || c.cmd.Flags&command.Write == 0):
 			if !c.runInline(host, inline, size) {
-				c.start(host, run, size)
+				c.start(host, run, plan, size)
 			}
 		case s.cluster != nil && c.replayed:
 			s.skipReplayed(c.cmd.FullName(), c.argv[1:])
@@ -80,33 +83,62 @@ func (s *Service) handler(run func(*call) error, inline inlineAttempt) func(*com
 	}
 }
 
-func (c *call) start(host *command.Ctx, run func(*call) error, size int) {
-	c.argv, c.out = make([][]byte, len(host.Argv)), resp.NewWriter(nil, host.Out.Proto)
+// parkedCall is a call whose client waits for the reply.
+type parkedCall struct {
+	*call
+	run    func(*call) error
+	ticket command.Ticket
+	cancel context.CancelFunc // ends call.ctx
+	addr   string             // of the client
+	began  time.Time
+}
+
+func (c *call) start(host *command.Ctx, run func(*call) error, plan scatterPlan, size int) {
+	c.argv, c.out = cloneWords(host.Argv), resp.NewWriter(nil, host.Out.Proto)
+	c.args = c.argv[1:]
 	c.out.Chunk = func() []byte { return make([]byte, 0, resp.ChunkBytes+resp.ChunkBytes/8) }
-	for i, word := range host.Argv {
-		c.argv[i] = bytes.Clone(word)
-	}
 	if c.s.cluster != nil && c.cmd.Dist.Place == dist.SharedState {
 		run = afterApproval(c.s.cluster.Approval(host), run)
 	}
 	c.logDenial = host.Host.DenialLog(host)
-	var cancel context.CancelFunc
-	c.ctx, cancel = context.WithCancel(c.ctx)
-	client, ticket := host.Conn.Addr(), host.Park(command.Park{Gone: cancel, Bytes: int64(size)})
-	c.s.runners.run(func() {
-		defer cancel()
-		began := time.Now()
-		if refusal := c.finish(run); refusal != "" {
-			c.out.Error(refusal)
+	p := &parkedCall{call: c, run: run, addr: host.Conn.Addr(), began: time.Now()}
+	c.ctx, p.cancel = context.WithCancel(c.ctx)
+	p.ticket = host.Park(command.Park{Gone: p.cancel, Bytes: int64(size)})
+	mayScatter := plan != nil && c.s.cluster != nil && size <= maxInlineRequestBytes
+	if !mayScatter || !p.scatter(plan, host.Conn.LoopIndex()) {
+		p.leaveLoop()
+	}
+}
+
+// cloneWords copies the words into one allocation.
+func cloneWords(words [][]byte) [][]byte {
+	rest, own := bytes.Join(words, nil), make([][]byte, len(words))
+	for i, word := range words {
+		own[i], rest = rest[:len(word):len(word)], rest[len(word):]
+	}
+	return own
+}
+
+// leaveLoop runs the command from its beginning on a goroutine.
+func (p *parkedCall) leaveLoop() {
+	p.s.runners.run(func() {
+		if refusal := p.finish(p.run); refusal != "" {
+			p.out.Error(refusal)
 		}
-		c.holdReply()
-		if c.cmd.Name != shardCommand {
-			c.s.deps.Finished(c.argv, client, time.Since(began))
-		}
-		if !ticket.Finish(func(w *resp.Writer) { w.Take(c.out); c.budget.release() }) {
-			c.budget.release()
-		}
+		p.deliver()
 	})
+}
+
+// deliver passes the reply to the client, and ends the call.
+func (p *parkedCall) deliver() {
+	defer p.cancel()
+	p.holdReply()
+	if p.cmd.Name != shardCommand {
+		p.s.deps.Finished(p.argv, p.addr, time.Since(p.began))
+	}
+	if !p.ticket.Finish(func(w *resp.Writer) { w.Take(p.out); p.budget.release() }) {
+		p.budget.release()
+	}
 }
 
 // holdReply counts a large reply until its event loop takes it. The loop drops it without a signal if the client has just left.
@@ -159,15 +191,20 @@ func (c *call) finish(run func(*call) error) resp.Error {
 	return resp.Errorf("ERR %v", err)
 }
 
-// limit sets a deadline until end is called. A timeout of 0 selects the default, which outlasts a failover.
+// limit sets a deadline until end is called.
 func (c *call) limit(timeout time.Duration) (end func()) {
-	if timeout == 0 && c.s.cluster != nil {
-		timeout = max(c.s.cluster.RetryFor(), defaultTimeout)
-	}
 	outer := c.ctx
-	ctx, cancel := context.WithTimeout(outer, min(cmp.Or(timeout, defaultTimeout), maxTimeout))
+	ctx, cancel := context.WithTimeout(outer, c.s.timeout(timeout)-c.spent)
 	c.ctx = ctx
 	return func() { cancel(); c.ctx = outer }
+}
+
+// timeout returns the limit of a command with the given TIMEOUT. 0 selects the default, which outlasts a failover.
+func (s *Service) timeout(wanted time.Duration) time.Duration {
+	if wanted == 0 && s.cluster != nil {
+		wanted = max(s.cluster.RetryFor(), defaultTimeout)
+	}
+	return min(cmp.Or(wanted, defaultTimeout), maxTimeout)
 }
 
 // find returns an index if the user may read all the keys that it can contain.

@@ -53,12 +53,18 @@ func Commands(s *Service) (all []command.Command) {
 	} {
 		for i, name := range strings.Fields(e.names) {
 			var inline inlineAttempt
-			if name == shardCommand {
+			var plan scatterPlan
+			switch name {
+			case shardCommand:
 				inline = (*call).shardInline
+			case "FT.SEARCH":
+				plan = planSearch(false)
+			case "FT.AGGREGATE":
+				plan = planSearch(true)
 			}
 			c := command.Command{
 				Name: name, Since: "8.0.0", Group: command.Search, Module: module, Arity: e.arity, Flags: e.flags | command.WholeDB, ACL: command.CatSearch | e.acl,
-				Args: e.args, Reply: e.reply, Run: s.handler(e.run, inline), Dist: dist.Spec{Place: dist.Entry},
+				Args: e.args, Reply: e.reply, Run: s.handler(e.run, inline, plan), Dist: dist.Spec{Place: dist.Entry},
 				Audit: auditOf(e.args),
 				Doc:   command.Doc{Summary: e.summary, Complexity: e.complexity, SysCmd: i > 0 || name == shardCommand},
 			}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sextantdb/sextant/cluster/topology"
 	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/feature"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -47,15 +48,19 @@ type coverage struct {
 	view      *topology.View
 	owned     slot.Set // for which this node is the owner
 	list      slotList // of owned
+	digest    uint64   // of list
 	whole     bool     // owned has every slot
 	primaries []holder
 	assigned  slot.Set // the slots of the primaries
+	// scatters says that every slot has a primary, and that all members answer a brief question.
+	scatters bool
 }
 
 // holder is a primary that has slots.
 type holder struct {
-	node  *topology.Node
-	slots slotList
+	node   *topology.Node
+	slots  slotList
+	digest uint64 // of slots; only in coverage.primaries
 }
 
 // coverageOf caches its last result.
@@ -65,13 +70,16 @@ func (s *Service) coverageOf(v *topology.View) *coverage {
 	}
 	c := &coverage{view: v, owned: slotsOf(v, owner)}
 	c.list, c.whole = listOf(&c.owned), c.owned.Len() == slot.Count
+	c.digest = c.list.digest()
 	for i := range v.Nodes {
 		if node := &v.Nodes[i]; node.Role == topology.RolePrimary && len(node.Ranges) > 0 {
 			owned := slot.SetOf(node.Ranges...)
 			c.assigned.Union(&owned)
-			c.primaries = append(c.primaries, holder{node, listOf(&owned)})
+			list := listOf(&owned)
+			c.primaries = append(c.primaries, holder{node, list, list.digest()})
 		}
 	}
+	c.scatters = c.assigned.Len() == slot.Count && v.Supports(feature.Release012)
 	s.coverage.Store(c)
 	return c
 }
@@ -173,7 +181,7 @@ func (s *Service) otherGroups(q *question) bool {
 	switch {
 	case q.Groups == nil:
 		return false
-	case q.cannotWait: // a label query reads under the stripes, which a switch holds
+	case q.cannotWait: // it reads under the stripes, which a switch holds
 		return *q.Groups != s.deps.Store.Groups().Digest()
 	}
 	own := s.groups() // the store shows new groups before the indexes have the new slots

@@ -191,7 +191,7 @@ func halves(holders []holder, wanted *slot.Set) (divided []holder) {
 		owned := h.slots.set()
 		intersect(&owned, wanted)
 		for _, slots := range pieces(owned) {
-			divided = append(divided, holder{h.node, slots})
+			divided = append(divided, holder{node: h.node, slots: slots})
 		}
 	}
 	return divided

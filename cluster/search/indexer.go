@@ -24,6 +24,8 @@ type index struct {
 	built   chan struct{} // closed by the worker
 	rounds  chan struct{} // a semaphore for the rounds that this node gathers
 
+	scatterPause scatterPause
+
 	queue       queue                 // closed when the index is dropped or replaced
 	predecessor atomic.Pointer[index] // see alter.go; written under indexer.mu
 	following   atomic.Bool           // the observer feeds it; set before its scan begins

@@ -8,6 +8,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 // This file answers small label queries on the client's event loop, because leaving the loop costs more than they do. An attempt
@@ -47,16 +48,18 @@ func (c *call) runInline(host *command.Ctx, attempt inlineAttempt, size int) boo
 // querySeriesInline answers a client's query if this node has all the keys.
 func (c *call) querySeriesInline(held *store.Txn) bool {
 	q := question{DB: c.in.DB, Fold: true}
-	if cluster := c.s.cluster; cluster != nil {
+	cluster := c.s.cluster
+	if cluster != nil {
 		own := c.s.coverageOf(cluster.View())
-		if !own.whole || cluster.RepliesWait() || cluster.ScansWait() {
+		if !own.whole || cluster.ScansWait() {
 			return false
 		}
 		q.Slots, q.Groups = own.list, new(c.s.deps.Store.Groups().Digest())
 	}
 	query, refusal := timeseries.ParseQuery(c.seriesArgv())
 	return refusal == "" && c.collectInline(&q, query, held, func(result []byte) bool {
-		return query.Write(c.out, [][]byte{result}, func(int64) error { return nil }) == nil
+		committed := cluster == nil || cluster.Committed() // in a cluster, the dispatcher does not know that the command reads data
+		return committed && query.Write(c.out, [][]byte{result}, func(int64) error { return nil }) == nil
 	})
 }
 
@@ -66,12 +69,22 @@ func (c *call) shardInline(held *store.Txn) bool {
 	if c.s.cluster == nil || !namesSeriesQuery(q.args) || c.readQuestion(&q) != nil || q.Op != opSeries || q.Side != owner {
 		return false
 	}
-	query, refusal := timeseries.ParseQuery(q.args)
-	return refusal == "" && q.DB >= 0 && q.DB < c.s.deps.Store.Databases() && c.collectInline(&q, query, held, func(result []byte) bool {
+	return c.answerSeriesInline(&q, held, func(result []byte) bool {
 		header, err := json.Marshal(part{Slots: q.Slots})
 		writePart(c.out, header, result)
 		return err == nil
 	})
+}
+
+// answerSeriesInline is collectInline for a question from another node.
+func (c *call) answerSeriesInline(q *question, held *store.Txn, use func(result []byte) bool) bool {
+	query, refusal := timeseries.ParseQuery(q.args)
+	if refusal != "" || q.DB < 0 || q.DB >= c.s.deps.Store.Databases() {
+		return false
+	}
+	defer held.SelectDB(held.DB())
+	held.SelectDB(q.DB) // the link has selected none
+	return c.collectInline(q, query, held, use)
 }
 
 // collectInline passes the records of a small query to use. In a cluster it reports false unless this node has kept all of q.Slots.
@@ -80,9 +93,16 @@ func (c *call) collectInline(q *question, query *timeseries.Query, held *store.T
 	if c.s.cluster == nil {
 		return query.RunInline(scope, use)
 	}
+	return c.s.withSlotsInline(q, func(slots *slot.Set) bool {
+		scope.Slots = slots
+		return query.RunInline(scope, use)
+	})
+}
+
+// withSlotsInline reports whether read has succeeded, and this node has served all of q.Slots throughout.
+func (s *Service) withSlotsInline(q *question, read func(*slot.Set) bool) bool {
 	q.cannotWait = true
-	claim := c.s.claim(q)
-	scope.Slots = claim.slots
-	answered := claim.whole && c.s.refuseSlots(claim.slots) == "" && query.RunInline(scope, use)
-	return c.s.release(claim, q) && answered
+	claim := s.claim(q)
+	answered := claim.whole && s.refuseSlots(claim.slots) == "" && read(claim.slots)
+	return s.release(claim, q) && answered
 }

@@ -2,7 +2,9 @@ package search
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/base64"
+	"encoding/binary"
 	"errors"
 	"slices"
 	"time"
@@ -257,6 +259,16 @@ func (l slotList) set() (s slot.Set) {
 		}
 	}
 	return s
+}
+
+// digest identifies the list among the nodes.
+func (l slotList) digest() uint64 {
+	var b []byte
+	for _, r := range l {
+		b = binary.LittleEndian.AppendUint16(binary.LittleEndian.AppendUint16(b, r[0]), r[1])
+	}
+	sum := sha256.Sum256(b)
+	return binary.LittleEndian.Uint64(sum[:])
 }
 
 func intersect(s, other *slot.Set) {

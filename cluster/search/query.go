@@ -89,6 +89,10 @@ func (c *call) gatherStats(def *catalog.Index, q question) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	return sumStats(parts)
+}
+
+func sumStats(parts []*part) ([]byte, error) {
 	var sum ft.Stats
 	for _, p := range parts {
 		stats, err := ft.DecodeStats(p.encoded)

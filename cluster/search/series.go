@@ -23,7 +23,7 @@ const (
 )
 
 func seriesCommands(s *Service) []command.Command {
-	all := timeseries.QueryCommands(s.handler((*call).querySeries, (*call).querySeriesInline))
+	all := timeseries.QueryCommands(s.handler((*call).querySeries, (*call).querySeriesInline, planSeries))
 	for i := range all {
 		c := &all[i]
 		c.Flags, c.Scope, c.Dist.Place = c.Flags|command.WholeDB, command.ScopeKeyCount, dist.Entry

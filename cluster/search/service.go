@@ -91,6 +91,9 @@ type Service struct {
 	memory   queryMemory
 	waiters  atomic.Int64 // queries that wait for memory
 	retries  stat.Counter
+
+	seriesPause scatterPause
+	scattered   stat.Counter
 }
 
 // New returns a Service without indexes.
@@ -147,6 +150,7 @@ func (s *Service) Register(section *stat.Section) {
 	section.Int("search_cursors", "open cursors", stat.Gauge, func() int64 { return s.cursors.count(nil) })
 	section.Counted("search_write_waits", "times that a full indexing queue made writes wait", &s.indexer.throttle.overflows)
 	section.Counted("search_retries", "rounds that queries repeated because a shard was unavailable or slots moved", &s.retries)
+	section.Counted("search_scattered_queries", "small queries that this node and all shards answered on their event loops", &s.scattered)
 }
 
 // Findings reports indexes that this node cannot query.

@@ -30,8 +30,8 @@ type Cluster struct {
 	Frozen func() slot.Set
 	// ScansWait reports whether the dispatcher would delay a read of all keys for a transaction across shards.
 	ScansWait func() bool
-	// RepliesWait reports whether Deps.Commit can wait.
-	RepliesWait func() bool
+	// Committed reports whether Deps.Commit would succeed at once.
+	Committed func() bool
 	// Groups returns the digest of the node's key groups, after any change of them has ended. It reports false if they are not the cluster's.
 	Groups func() (digest uint64, ok bool)
 	// Unconfirmed returns the keys of which a migration's target may have a stale copy.

@@ -69,6 +69,8 @@ type Ctx struct {
 type Conn interface {
 	// Addr is "ip:port" or "path:0" for the unix socket.
 	Addr() string
+	// LoopIndex identifies the event loop that runs the command.
+	LoopIndex() int
 	// CloseAfterReply closes the connection once everything in Out has been written.
 	CloseAfterReply()
 	// Push sends RESP behind the reply of the running command, whether or not the client wants

@@ -95,6 +95,7 @@ func crossProtocol(word []byte) bool { return command.Is(word, "POST") || comman
 type face struct{ c *server.Conn }
 
 func (f face) Addr() string     { return f.c.Context.(*client).addr() }
+func (f face) LoopIndex() int   { return f.c.Loop().Index() }
 func (f face) CloseAfterReply() { f.c.CloseAfterReply() }
 func (f face) Push(b []byte)    { f.c.PushFrom(f.c.Loop(), b) }
 func (f face) TakePushes()      { f.c.TakePushes() }

@@ -62,7 +62,12 @@ func (s *vectorSearch) findCandidates(limit int) {
 	}
 	s.found.items, s.record = make([]candidate, 0, min(limit, minEffort)), v.graph.Encode(s.record, s.approx)
 	defer sort.Sort(&s.found)
-	v.mu.RLock()
+	if !s.OnLoop {
+		v.mu.RLock()
+	} else if !v.mu.TryRLock() {
+		s.fail(ErrTimeout)
+		return
+	}
 	defer v.mu.RUnlock()
 	linked, unlinked, replaced := v.graph.Len(), v.unlinked.Len(), v.replaced
 
@@ -111,7 +116,7 @@ func (s *vectorSearch) listAllowed() {
 // a step of Maintain after every few vectors. REQUIRES: vectors.mu, as do the methods below.
 func (s *vectorSearch) yield(cost int) {
 	s.turnCost += cost
-	if s.turnCost >= min(max(4*s.vectors.turnCost, minTurnCost), maxTurnCost) {
+	if !s.OnLoop && s.turnCost >= min(max(4*s.vectors.turnCost, minTurnCost), maxTurnCost) {
 		s.vectors.mu.RUnlock()
 		s.turnCost = 0
 		s.vectors.mu.RLock()

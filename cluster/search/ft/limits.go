@@ -59,6 +59,8 @@ type Scope struct {
 	Admit func(key []byte) bool
 	// Single makes Run return each match separately, so that Merge can drop the second copy of a key that is migrating.
 	Single bool
+	// OnLoop makes the query fail with ErrTimeout instead of waiting for the writer of a vector index.
+	OnLoop bool
 	// Load calls read under the key's lock if the key exists. No lock of the index is held meanwhile.
 	Load func(key []byte, read func(Source))
 	// Reserve, if set, is called as the query's memory grows. The caller releases the sum when it has discarded the result.
