@@ -129,7 +129,7 @@ func (c compressor) staysCompressed(p *place) bool {
 		return false
 	}
 	t := c.t
-	if c.st.segmented(p.b) != nil || !t.s.EvictionScope().AllKeys() || t.s.evictionSuspended.Load() || t.leftPlain > maxEditedBytes {
+	if c.st.segmented(p.b) != nil || blessed(p.b) || !t.s.EvictionScope().AllKeys() || t.s.evictionSuspended.Load() || t.leftPlain > maxEditedBytes {
 		return true
 	}
 	n, _ := c.st.plainBytes(p.b)

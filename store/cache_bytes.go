@@ -75,7 +75,7 @@ func (s *Store) planCacheSurvey(caches DatabaseSet) {
 	}
 }
 
-// CacheBytes estimates the part of UsedBytes that the keys of the cache databases take. It is 0 if there are no such databases, and
+// CacheBytes estimates the part of UsedBytes that the evictable keys of the cache databases take. It is 0 if there are no such databases, and
 // until SurveyCaches has seen their keys. It takes no lock.
 func (s *Store) CacheBytes() (bytes int64) {
 	v := s.cacheSurvey.Load()
@@ -109,22 +109,32 @@ func (s *Store) SurveyCaches(nowMs int64) {
 		}
 		t.ExpectReads()
 		size := min(max(cacheSurveyKeys*keys/max(total, 1), minCacheSample), maxCacheSample)
-		bytes, measured := s.sampleCaches(&s.stripes[stripe], v.caches, int(max(keys/size, 1)))
+		bytes, measured, seen := s.sampleCaches(&s.stripes[stripe], v.caches, size)
 		t.End()
 		if measured > 0 {
 			sample.add(bytes, measured, now, nowMs)
 		}
-		left -= measured
+		left -= seen
 	}
 }
 
-// sampleCaches measures one in every stride keys of the cache databases in a held stripe. Each table contributes in proportion to its
-// keys. Their order is that of their hashes, so those after a random position are a random sample.
-func (s *Store) sampleCaches(st *stripe, caches DatabaseSet, stride int) (bytes, measured int64) {
+// sampleCaches looks at about size keys of the cache databases in a held stripe, and measures those that are not blessed. Each table
+// contributes in proportion to its keys. Their order is that of their hashes, so those after a random position are a random sample.
+func (s *Store) sampleCaches(st *stripe, caches DatabaseSet, size int64) (bytes, measured, seen int64) {
+	var keys int64
+	for db := range s.databases {
+		if p := st.parts[s.spaces[db].Load()].Load(); p != nil && caches.Has(db) {
+			keys += p.keys()
+		}
+	}
+	stride := int(max(keys/size, 1))
 	credit, wanted := st.random(stride), 0
 	measure := func(b block) {
-		if wanted > 0 {
-			wanted--
+		if wanted == 0 {
+			return
+		}
+		wanted, seen = wanted-1, seen+1
+		if !blessed(b) {
 			measured++
 			bytes += Entry{st: st, b: b}.MemoryUsage()
 		}
@@ -150,5 +160,5 @@ func (s *Store) sampleCaches(st *stripe, caches DatabaseSet, stride int) (bytes,
 			}
 		}
 	}
-	return bytes, measured
+	return bytes, measured, seen
 }

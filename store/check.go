@@ -36,6 +36,7 @@ func (s *Store) checkLocked(st *stripe) {
 		asked += int64(entrySize(b))
 	}
 	directories := 0
+	var blessings int64 // of the current part, like timedPart.blessed
 	table := func(tab *table, space, from int, p *part) (keys, volatile, sum int64) {
 		deep, least, bits, sl := int32(0), int64(math.MaxInt64), st.bitsOf(tab), tab.slot()
 		d := st.directoryOf(tab)
@@ -71,6 +72,12 @@ func (s *Store) checkLocked(st *stripe) {
 					sum += at
 					must(p == nil || at >= bound, "key %q expires at %d before the bound %d", key, at, bound)
 				}
+				if blessed(b) {
+					blessings += oneBlessed + oneBlessedVolatile*int64(entryFlags(b)&flagExpire)
+				}
+				if x := st.evictables[space]; p != nil && x != nil && x.fill.slot > int(sl) {
+					must(x.covers(b) == (x.cells[x.find(cellOf(sl, h))] != 0), "key %q and the index of evictable keys disagree", key)
+				}
 				countEntry(b)
 			}
 			must(vol == g.volatile, "slot %d: %d volatile keys counted as %d", sl, vol, g.volatile)
@@ -97,6 +104,7 @@ func (s *Store) checkLocked(st *stripe) {
 			continue
 		}
 		var keys, volatile, sum int64
+		blessings = 0
 		tables := s.tablesOf(p)
 		for i := range tables {
 			if tab := &tables[i]; tab.used() {
@@ -106,6 +114,11 @@ func (s *Store) checkLocked(st *stripe) {
 				must(s.nextOccupied(space, int(tab.slot()), nil) == int(tab.slot()), "slot %d is not marked as occupied", tab.slot())
 				keys, volatile, sum = keys+k, volatile+v, sum+x
 			}
+		}
+		must(blessings == p.blessedKeys(false)+oneBlessedVolatile*p.blessedKeys(true), "space %d: wrong count of blessed keys", space)
+		if x := st.evictables[space]; x != nil {
+			by := map[bool]Policy{false: AllKeysLRU, true: VolatileLRU}[x.volatile]
+			must(int64(x.n) <= p.evictable(by), "space %d: %d of %d evictable keys are indexed", space, x.n, p.evictable(by))
 		}
 		must(keys == p.keys() && volatile == p.volatile() && (p.timed() == nil || sum == p.timed().sumExpire.Load()),
 			"space %d: %d keys, %d volatile counted as %d, %d", space, keys, volatile, p.keys(), p.volatile())

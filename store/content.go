@@ -7,6 +7,7 @@ type Content uint32
 const (
 	ExpiringFields  Content = 1 << iota // of hashes
 	ExpiringMembers                     // of sets
+	BlessedKeys                         // only while there is such a key
 )
 
 // noteContent records that the store has c. REQUIRES: the stripe of the key that has it is locked.

@@ -9,7 +9,7 @@
 // store.go (Options, Store, stripes), txn.go (Txn: begin, end, notes), entry.go (Entry: one
 // key as seen in a Txn, and its block), part.go, table.go and directory.go (the keys of a stripe and of one slot),
 // read.go, write.go,
-// then one file per subject: walk.go, random.go, expire.go, evict.go, watch.go, marks.go, flush.go, snapshot.go,
+// then one file per subject: walk.go, random.go, expire.go, evict.go, bless.go, evictables.go, watch.go, marks.go, flush.go, snapshot.go,
 // retain.go, retired.go, shadow.go, values.go, objects.go, defrag.go, compact.go, repack.go, compress.go,
 // compress_collections.go, backlog.go, adaptive.go.
 // check.go says what always holds. model_test.go is the specification by a map.

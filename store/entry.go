@@ -16,7 +16,7 @@ import (
 //	1      flags
 //	2..4   LRU/LFU clock, 24 bits
 //	5      length of the key, if it is below 256 (flagLongKey)
-//	6..7   length of the inline payload, 15 bits, and editedBit
+//	6..7   length of the inline payload, 14 bits, blessedBit and editedBit
 //	[8]    expiry time in ms, if flagExpire
 //	[4]    length of the key, if flagLongKey
 //	key
@@ -34,6 +34,8 @@ const (
 
 	// editedBit marks a string that has been edited in place. It is not compressed, because its next edit would expand it.
 	editedBit = 1 << 15
+	// blessedBit marks a key that is never evicted; see bless.go.
+	blessedBit = 1 << 14
 
 	entryHeader = 8
 
@@ -98,7 +100,7 @@ func entryExpire(b block) int64 {
 // inlineAt is the payload as it lies in the entry: where it begins, and its length.
 func inlineAt(b block) (off, n int) {
 	off, n = keyAt(b)
-	return off + n, int(get16(b, 6) &^ editedBit)
+	return off + n, int(get16(b, 6) &^ (editedBit | blessedBit))
 }
 
 func edited(b block) bool { return get16(b, 6)&editedBit != 0 }
@@ -117,6 +119,8 @@ type shape struct {
 	flags  uint8 // flagObject, flagOutline, flagCompressed, flagRecent
 	expire int64
 	inline int // length of the inline payload
+	// blessing is blessedBit or 0. Only put sets it, for an entry that it replaces.
+	blessing uint16
 }
 
 func (sh *shape) size(key int) int {
@@ -159,7 +163,7 @@ func (sh *shape) write(b block, key []byte, clock uint32, mark uint8) []byte {
 	} else {
 		*at8(b, 5) = uint8(len(key))
 	}
-	put16(b, 6, uint16(sh.inline))
+	put16(b, 6, uint16(sh.inline)|sh.blessing)
 	return dst[len(key):]
 }
 

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"slices"
 	"unsafe"
 
 	"github.com/sextantdb/sextant/store/arena"
@@ -137,13 +138,13 @@ func (t *Txn) rewrittenClock(old uint32) uint32 {
 }
 
 // touchedClock is the access clock after a touch.
-func (t *Txn) touchedClock(st *stripe, old uint32) uint32 {
-	ev := t.s.evictionNow()
+func (t *Txn) touchedClock(st *stripe, b block) uint32 {
+	ev, old := t.s.evictionNow(), entryClock(b)
 	if ev.policy.lrm() {
 		return old
 	}
 	if ev.policy == AllKeysAdaptive {
-		if t.s.EvictionScope().protects(t.db) { // the model must learn only from the keys that it ranks
+		if t.s.EvictionScope().protects(t.db) || blessed(b) { // the model must learn only from the keys that it ranks
 			return t.s.density.Now(t.now).Stamp(old)
 		}
 		return t.s.density.Hit(&t.accesses, old, t.s.density.Now(t.now))
@@ -276,9 +277,9 @@ func (s *Store) Evictable(p Policy) bool {
 
 func (p *part) evictable(by Policy) int64 {
 	if by.volatile() {
-		return p.volatile()
+		return p.volatile() - p.blessedKeys(true)
 	}
-	return p.keys()
+	return p.keys() - p.blessedKeys(false)
 }
 
 // evictable is how many keys of a stripe p may evict, outside the protected databases.
@@ -294,12 +295,12 @@ func (s *Store) evictableIn(st *stripe, p Policy) (n int64) {
 	return n
 }
 
-// evictableKeys counts the keys outside the protected databases. It takes no lock.
+// evictableKeys counts the keys that are neither blessed nor in a protected database. It takes no lock.
 func (s *Store) evictableKeys() (n int64) {
 	scope := s.EvictionScope()
 	for db := range s.databases {
 		if !scope.protects(db) {
-			n += s.DBSize(db)
+			n += s.DBSize(db) - s.BlessedKeys(db)
 		}
 	}
 	return n
@@ -321,15 +322,12 @@ func (e *Evictor) Sample(t *Txn, n int) {
 	}
 	t.eachStripe(func(st *stripe) {
 		for db := range t.s.databases {
-			p := st.parts[t.s.spaces[db].Load()].Load()
+			space := int(t.s.spaces[db].Load())
+			p := st.parts[space].Load()
 			if p == nil || scope.protects(db) || p.evictable(ev.policy) == 0 {
 				continue
 			}
-			tables, reach := t.s.tablesOf(p), int(p.keys())
-			if !ev.policy.random() {
-				reach = min(reach, sampleReach*reach/len(tables)+1)
-			}
-			e.drawn = st.sample(e.drawn[:0], int(min(int64(n), p.evictable(ev.policy))), tables, ev.policy.volatile(), reach, t.s.hiddenSlots.Load())
+			e.drawn = t.s.draw(st, space, p, e.drawn[:0], int(min(int64(n), p.evictable(ev.policy))), ev.policy)
 			if ev.policy == AllKeysAdaptive {
 				e.offerByDensity(t, st, db)
 			} else {
@@ -337,9 +335,25 @@ func (e *Evictor) Sample(t *Txn, n int) {
 					e.offer(db, b, e.worth(st, b, t.now, ev))
 				}
 			}
-			clear(e.drawn) // their memory may be Go's one day
+			clear(e.drawn[:cap(e.drawn)]) // their memory may be Go's one day
 		}
 	})
+}
+
+// draw appends about n entries of a part that the policy may evict. Among blessed keys, it may find none.
+func (s *Store) draw(st *stripe, space int, p *part, into []block, n int, by Policy) []block {
+	if x := st.evictablesFor(space, p, by.volatile()); x != nil {
+		return x.sample(s, st, p, into, n)
+	}
+	tables, reach := s.tablesOf(p), int(p.keys())
+	if !by.random() {
+		reach = min(reach, sampleReach*reach/len(tables)+1)
+	}
+	if p.blessedKeys(by.volatile()) == 0 {
+		return st.sample(into, n, tables, by.volatile(), reach, s.hiddenSlots.Load())
+	}
+	into = slices.DeleteFunc(st.sample(into, indexFromShare*n, tables, by.volatile(), reach, s.hiddenSlots.Load()), blessed)
+	return into[:min(len(into), n)]
 }
 
 func (e *Evictor) worth(st *stripe, b block, nowMs int64, ev eviction) uint64 {
@@ -510,12 +524,12 @@ func (e *Evictor) Best() (db int, key []byte, ok bool) {
 }
 
 // Evict deletes key, if it is still there and the scope in force does not exempt it: since it was sampled, it may have lost its
-// expiry, or its database may have become protected. Under NoEviction, Sample offers no key, but the caller may choose one.
+// expiry or been blessed, or its database may have become protected. Under NoEviction, Sample offers no key, but the caller may choose one.
 // A large value counts in UsedBytes until Reclaim has freed it, so the caller should
 // reclaim before it evicts again.
 func (t *Txn) Evict(key []byte) bool {
 	var p place
-	if t.s.Hidden(t.s.Slot(key)) || !t.locate(&p, key) || t.s.EvictionScope().exempts(t.db, entryFlags(p.b)&flagExpire != 0) {
+	if t.s.Hidden(t.s.Slot(key)) || !t.locate(&p, key) || blessed(p.b) || t.s.EvictionScope().exempts(t.db, entryFlags(p.b)&flagExpire != 0) {
 		return false
 	}
 	if t.s.evictionNow().policy == AllKeysAdaptive {

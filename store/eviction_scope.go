@@ -64,7 +64,7 @@ func (e EvictionScope) exempts(db int, expires bool) bool {
 	return e.protects(db) || !expires && e.Policy.volatile()
 }
 
-// AllKeys reports whether every key may be evicted, so that eviction can make any room.
+// AllKeys reports whether every key that is not blessed may be evicted, so that eviction can make any room.
 func (e EvictionScope) AllKeys() bool { return e.Policy.AllKeys() && e.Caches.Empty() }
 
 // EvictionScope returns the scope in force. Its policy and its databases are always from the same call of SetEvictionScope. It needs

@@ -98,6 +98,7 @@ func (p *place) noteExpire(from, to int64) {
 	if keys != 0 {
 		p.seg.volatile += uint16(keys)
 		t.expiring.Add(keys)
+		p.countEvictable(keys, true)
 		if hides(p.st.hidden, p.slot) {
 			p.part.slotted().hiddenVolatile.Add(keys)
 		}

@@ -20,12 +20,12 @@ type part struct {
 // partTimed marks a part that is the start of a timedPart. It never changes.
 const partTimed = 1
 
-// timedPart is a part in which keys and fields may have expiry times.
+// timedPart is a part in which keys and fields may have expiry times, and keys may be blessed.
 type timedPart struct {
 	part
 	expiring  atomic.Int64 // keys with an expiry time
 	sumExpire atomic.Int64 // of their times in ms, modulo 2^64: differences come out right
-	_         int64        // fills the allocation, so that its size is counted
+	blessed   atomic.Int64 // see oneBlessed
 }
 
 // slottedPart is a part with a table for each slot. All parts are of this kind, except with Options.NoSlots.
@@ -209,5 +209,10 @@ func (s *Store) unlinkTable(st *stripe, space int, sl slot.Slot) {
 
 // dropPart removes the part of a space. REQUIRES: the stripe's lock, and the part's tables are gone or detached.
 func (s *Store) dropPart(st *stripe, space int) {
-	st.fixedBytes -= s.bytesOf(st.parts[space].Swap(nil))
+	p := st.parts[space].Swap(nil)
+	st.fixedBytes -= s.bytesOf(p)
+	if n := p.blessedKeys(false); n > 0 {
+		s.blessedKeys.Add(-n)
+	}
+	st.dropEvictables(space)
 }

@@ -56,7 +56,7 @@ func (t *Txn) Lookup(key []byte, f Flags) (Entry, bool) {
 		t.hits++
 	}
 	if f&NoTouch == 0 {
-		setEntryClock(p.b, t.touchedClock(p.st, entryClock(p.b)))
+		setEntryClock(p.b, t.touchedClock(p.st, p.b))
 		if t.s.codec.Enabled() {
 			t.noteRead(p)
 		}

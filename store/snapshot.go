@@ -29,6 +29,7 @@ type Image struct {
 	// IdleSeconds or Freq is the access clock, whichever the policy in force keeps.
 	IdleSeconds int64
 	Freq        uint8
+	Blessed     bool
 	// Payload as Entry.Payload, nil when Object is set. Int encoding: 8 bytes little endian.
 	Payload []byte
 	Object  value.Object
@@ -94,6 +95,9 @@ func (t *Txn) Cut(sink Sink) *Snapshot {
 	}
 	sn := &Snapshot{s: s, sink: sink, now: t.now, content: Content(s.content.Load()), db: make([]int, len(s.spaces)),
 		keys: make([]int64, s.databases), expires: make([]int64, s.databases)}
+	if s.HasBlessedKeys() {
+		sn.content |= BlessedKeys
+	}
 	for i := range sn.db {
 		sn.db[i] = unsaved
 	}
@@ -135,7 +139,7 @@ func (sn *Snapshot) Content() Content { return sn.content }
 func (sn *Snapshot) image(t *Txn, img *Image, st *stripe, b block, sl slot.Slot, space int) {
 	*img = Image{
 		DB: sn.db[space], Slot: sl, Key: entryKey(b), Type: entryType(b), Encoding: entryEnc(b),
-		ExpireAt: st.expiryAtCut(b), Payload: st.payload(b),
+		ExpireAt: st.expiryAtCut(b), Payload: st.payload(b), Blessed: blessed(b),
 	}
 	if entryFlags(b)&flagCompressed != 0 {
 		img.Payload = t.decompressOnce(st, b)

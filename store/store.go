@@ -94,6 +94,8 @@ type Store struct {
 
 	content atomic.Uint32 // a Content
 
+	blessedKeys atomic.Int64 // of all spaces
+
 	hiddenSlots atomic.Pointer[slot.Set] // see Hide; nil if none
 	held        heldSlots                // see SetHeld
 	frozen      heldSlots                // see SetFrozen
@@ -138,7 +140,7 @@ type stripe struct {
 	freeObjects []uint32       // free handles
 	liveObjects int            // handles in use
 	objectBytes objectSize     // sum of objectSizes
-	goBytes     int64          // of the directories, ghosts and labels
+	goBytes     int64          // of the directories, ghosts, evictables and labels
 	fixedBytes  int64          // of the parts; see exemptDatabases
 
 	pool         *pool.Pool   // for objects; nil without Options.PoolObjects
@@ -156,6 +158,9 @@ type stripe struct {
 
 	watches  watchSet  // keys under WATCH
 	keyLists *keyLists // the store's; immutable
+
+	blessedKeys *atomic.Int64       // the store's; immutable
+	evictables  map[int]*evictables // by space; nil if there is none
 
 	regrouping *Regrouping // nil unless the key groups are about to change
 
@@ -242,7 +247,7 @@ func New(o Options) (*Store, error) {
 		if o.PoolObjects {
 			st.pool = s.pool
 		}
-		st.keyLists, st.codec = &s.keyLists, s.codec
+		st.keyLists, st.blessedKeys, st.codec = &s.keyLists, &s.blessedKeys, s.codec
 		st.visitor.Attach(&st.values, s.pool)
 		st.parts = make([]atomic.Pointer[part], numbers)
 		st.rand = mix(o.RandSeed+uint64(i)+1, 0x9e3779b97f4a7c15) | 1
@@ -335,6 +340,8 @@ type Stats struct {
 	ExpiredFields int64 // expired_subkeys: hash fields and set members, removed because their time had come
 	Changes       int64 // as Changes; rdb_changes_since_last_save is a difference of two
 
+	BlessedKeys int64 // blessed_keys
+
 	LazyPending int64 // lazyfree_pending_objects: keys detached and not yet freed
 	LazyFreed   int64 // lazyfreed_objects: keys and objects that Reclaim has freed
 
@@ -357,7 +364,7 @@ func (s *Store) Stats() (x Stats) {
 		x.HeapBytes += st.heapBytes.Load()
 		x.LazyFreed += st.lazyFreed.Load()
 	}
-	x.Changes = s.Changes()
+	x.Changes, x.BlessedKeys = s.Changes(), s.blessedKeys.Load()
 	x.UsedBytes = s.UsedBytes()
 	x.MappedBytes = s.arena.Mapped()
 	x.FreeBytes = s.arena.Free()

@@ -260,6 +260,7 @@ func (p *place) count(n int) {
 		d.keys += n
 	}
 	p.part.addKeys(int64(n))
+	p.countEvictable(int64(n), false)
 	if hides(p.st.hidden, p.slot) {
 		p.part.slotted().hiddenKeys.Add(int64(n))
 	}

@@ -70,6 +70,7 @@ func (t *Txn) put(p *place, key []byte, sh *shape) (payload []byte, existed bool
 	if !t.retyped {
 		sh.flags |= entryFlags(p.b) & flagRecent
 	}
+	sh.blessing = get16(p.b, 6) & blessedBit
 	st.freeValue(p.b)
 	oldSize, newSize := entrySize(p.b), sh.size(len(key))
 	clock := t.rewrittenClock(entryClock(p.b))
@@ -474,7 +475,7 @@ func (p *place) reshape(enc value.Encoding, flag uint8, n, roomy int) []byte {
 	}
 	*at8(b, 0) = *at8(b, 0)&0xf0 | uint8(enc)
 	*at8(b, 1) = entryFlags(b)&^(flagObject|flagOutline|flagCompressed) | flag
-	put16(b, 6, get16(b, 6)&editedBit|uint16(n))
+	put16(b, 6, get16(b, 6)&(editedBit|blessedBit)|uint16(n))
 	return span(b, off, n)
 }
 
@@ -557,6 +558,7 @@ func (t *Txn) transfer(p *place, src []byte, dstDB int, dst []byte) {
 	if setEntryClock(q.b, clock); edited(b) {
 		markEdited(q.b)
 	}
+	q.setBlessed(blessed(b))
 	t.s.noteFields(&q)
 	t.noteMoved(&q)
 	t.changed(&q, dst)
@@ -577,7 +579,7 @@ func (t *Txn) Copy(src, dst []byte, dstDB int) bool {
 	if !t.locate(&p, src) {
 		return false
 	}
-	from, b, st := t.db, p.b, p.st
+	from, b, st, blessing := t.db, p.b, p.st, blessed(p.b)
 	t.SelectDB(dstDB)
 	if o := (Entry{b, t, st}).Object(); o != nil {
 		o = o.Clone()
@@ -592,6 +594,7 @@ func (t *Txn) Copy(src, dst []byte, dstDB int) bool {
 		}
 		t.noteWrite(&q)
 	}
+	q.setBlessed(blessing)
 	t.changed(&q, dst)
 	t.SelectDB(from)
 	return true

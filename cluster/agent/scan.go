@@ -34,7 +34,8 @@ type scanOptions struct {
 	filtered        bool // pattern applies
 	typ             value.Type
 	typed           bool
-	slot, matchSlot int // from SLOT and MATCH, or anySlot
+	blessed         bool // FLAG NO-EVICT, which serves the endpoint's BLESS SCAN
+	slot, matchSlot int  // from SLOT and MATCH, or anySlot
 }
 
 // parseScanOptions answers any error.
@@ -66,6 +67,8 @@ func parseScanOptions(c *command.Ctx) (o scanOptions, ok bool) {
 			if !o.typed {
 				return fail(resp.Errorf("ERR unknown type name '%.128s'", arg))
 			}
+		case command.Is(option, "FLAG") && command.Is(arg, "NO-EVICT") && c.Host.OverLink():
+			o.blessed = true
 		case !command.Is(option, "SLOT"):
 			return fail(resp.ErrSyntax)
 		case o.slot != anySlot:
@@ -82,7 +85,7 @@ func parseScanOptions(c *command.Ctx) (o scanOptions, ok bool) {
 }
 
 func (o *scanOptions) matches(e store.Entry) bool {
-	return (!o.typed || e.Type() == o.typ) && (!o.filtered || o.pattern.Match(e.Key()))
+	return (!o.blessed || e.Blessed()) && (!o.typed || e.Type() == o.typ) && (!o.filtered || o.pattern.Match(e.Key()))
 }
 
 // scanner runs CLUSTERSCAN. Each process orders keys differently, so a cursor of another origin restarts its slot.

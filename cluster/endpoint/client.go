@@ -41,7 +41,7 @@ func Refusal(err error) resp.Error {
 // Call is a request that a handler sends.
 type Call struct {
 	Argv [][]byte
-	// Multi, if not nil, replaces Argv by a transaction of these commands. The reply is that of EXEC.
+	// Multi, if not nil, makes the call a transaction of these commands. Argv is then nil, or an EXEC with conditions. The reply is that of EXEC.
 	Multi [][][]byte
 	// AsNode runs the call with all permissions, instead of the client's user.
 	AsNode bool
@@ -314,7 +314,11 @@ func (c *Client) prepare(call Call) attempt {
 		}
 	}
 	if call.Multi != nil {
-		a.raw = append(a.raw, execRequest...)
+		if call.Argv == nil {
+			a.raw = append(a.raw, execRequest...)
+		} else {
+			a.raw = resp.AppendCommand(a.raw, call.Argv...)
+		}
 		a.context.Flags |= forwarding.LinkMulti
 		a.context.Queued = len(commands)
 	}

@@ -28,6 +28,8 @@ type Unit struct {
 	Multi    bool        // it is an EXEC
 	Slots    []slot.Slot // of its keys and watches, sorted and distinct
 	Watches  []Watch     // of an EXEC; they end when the handler returns
+	// Conditional is the EXEC itself if it has conditions, and otherwise nil.
+	Conditional *Command
 }
 
 // Command is one command of a Unit.
@@ -76,6 +78,9 @@ func (u *Unit) Call() Call {
 	for i, c := range u.Commands {
 		call.Multi[i] = c.Argv
 	}
+	if u.Conditional != nil {
+		call.Argv = u.Conditional.Argv
+	}
 	return call
 }
 
@@ -103,6 +108,12 @@ func (u *Unit) findSlots(l *loop) {
 		u.Slots = slices.Grow(u.Slots, len(l.refs))
 		for _, r := range dispatch.RoutingKeys(groups, c.Cmd, c.Argv, l.refs) {
 			u.Slots = append(u.Slots, dispatch.SlotOf(groups, c.Argv, r))
+		}
+	}
+	if c := u.Conditional; c != nil {
+		l.refs, _ = c.Cmd.KeysOf(c.Argv, l.refs[:0], false)
+		for _, r := range l.refs {
+			u.Slots = append(u.Slots, groups.Of(c.Argv[r.Index]))
 		}
 	}
 	for _, w := range u.Watches {

@@ -22,6 +22,8 @@ import (
 // watchBytes is the memory of a Watch without its key.
 const watchBytes = 96
 
+const errConditionsNeedData resp.Error = "ERR on the cluster endpoint, EXEC takes no conditions if the transaction concerns all shards"
+
 // transaction handles MULTI, EXEC, DISCARD, WATCH and UNWATCH.
 func (c *conn) transaction(cmd *command.Command, argv [][]byte) {
 	hook, multi := cmd.Dist.Hook, c.sess.Any(session.Multi)
@@ -64,7 +66,14 @@ func (c *conn) exec(cmd *command.Command, argv [][]byte) {
 	l, e := c.loop, c.loop.e
 	u := &Unit{Multi: true, Watches: slices.Clone(c.watches), Commands: make([]Command, 0, len(c.sess.Queue()))}
 	in := command.Selection{DB: c.sess.DB(), Databases: e.deps.Databases}
-	remote, read, selects := len(u.Watches) > 0, true, false
+	if len(argv) > 1 {
+		if _, ok := command.ExecConditions(argv); !ok {
+			c.reject(cmd, argv, command.ErrConditionSyntax)
+			return
+		}
+		u.Conditional = &Command{Cmd: cmd, Argv: cloneArgv(argv), DB: in.DB}
+	}
+	remote, read, selects := len(u.Watches) > 0 || u.Conditional != nil, true, false
 	var refusal resp.Error
 	for _, q := range c.sess.Queue() {
 		queued := q.Cmd.(*command.Command)
@@ -103,6 +112,9 @@ func (c *conn) exec(cmd *command.Command, argv [][]byte) {
 		}
 	}
 	switch {
+	case h != nil && u.Conditional != nil:
+		c.reject(cmd, argv, errConditionsNeedData)
+		return
 	case h != nil:
 	case !remote && u.mayPublish():
 		c.publishOnEntry(cmd, argv)
@@ -115,7 +127,7 @@ func (c *conn) exec(cmd *command.Command, argv [][]byte) {
 		return
 	case len(u.Watches) > 0:
 		h = e.forwardWatched
-	case selects || spans && !l.single && !u.fitsOneShard(l.view):
+	case selects || u.Conditional != nil || spans && !l.single && !u.fitsOneShard(l.view):
 		h = e.forwardUnit
 	default:
 		c.forwardExec(cmd, argv, u, read)

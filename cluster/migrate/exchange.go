@@ -254,6 +254,9 @@ func (h *handover) send(c *conn, buf []byte, asking bool) error {
 		if h.replace || it.unconfirmed && h.logged() {
 			argv = append(argv, []byte("REPLACE"))
 		}
+		if it.blessed {
+			argv = append(argv, []byte("NO-EVICT"))
+		}
 		buf = resp.AppendCommand(buf, argv...)
 		for len(buf) >= chunk {
 			if err := c.SendRaw(buf[:chunk]); err != nil {

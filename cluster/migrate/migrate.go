@@ -271,6 +271,7 @@ type item struct {
 	ttlMs   int64  // 0: none
 	payload []byte // nil for a tombstone: the target must delete its copy
 	taken   bool   // the target has it
+	blessed bool   // only in an open slot, because other targets may not know the option
 	// unconfirmed is set if the key was in the ledger before this MIGRATE.
 	unconfirmed bool
 }
@@ -319,6 +320,7 @@ func (m *Mover) read(c *command.Ctx, r request) *handover {
 			if at := e.ExpireAt(); at > 0 {
 				it.ttlMs = max(at-c.Txn.Now(), 1)
 			}
+			it.blessed = h.open && e.Blessed()
 			v := e.Value()
 			size += v.UncompressedBytes()
 			m.opt.Busy(size, func() { it.payload = rdb.Dumper{Compress: m.opt.Compress()}.AppendDump(nil, &v) })

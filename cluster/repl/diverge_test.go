@@ -89,15 +89,3 @@ func TestRepairBackoff(t *testing.T) {
 	b.attempted(now, now)
 	require.Equal(t, repairDelayFirst, b.remaining(now))
 }
-
-func TestAReplicaIgnoresBless(t *testing.T) {
-	p, r := newNode(t, quiet), newNode(t)
-	follow(t, r, p.port)
-	up(t, r)
-	p.e.Stream.Append(effects(0, []string{"BLESS", "SET", "k", "NO-EVICT"}))
-	c := dial(t, p.addr())
-	c.do("SET", "k", "v")
-	require.EqualValues(t, 1, c.do("WAIT", "1", "60000"))
-	r.logged("lose the NO-EVICT flag")
-	require.False(t, r.e.Status().Diverged)
-}

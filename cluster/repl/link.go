@@ -90,8 +90,6 @@ type link struct {
 	conn   net.Conn // guarded by connMu
 	side   net.Conn // guarded by connMu; see dualSync
 
-	warnedNoEvict bool // owned by run
-
 	argv    [][]byte
 	ahead   ahead
 	db      int            // database selected after the last whole unit
@@ -866,12 +864,6 @@ func (l *link) command(args [][]byte, ran func()) (getack, lasting bool) {
 		}
 		l.inMulti = false
 	case command.Is(name, "PING"):
-		return false, false
-	case command.Is(name, "BLESS"):
-		if !l.warnedNoEvict {
-			l.warnedNoEvict = true
-			e.warn(EvLink, "MASTER <-> REPLICA sync: %s", rdb.NoEvictWarning)
-		}
 		return false, false
 	case command.Is(name, "REPLCONF") && rdb.MigrationRecord(args) == nil:
 		return len(args) > 1 && command.Is(args[1], "GETACK"), false

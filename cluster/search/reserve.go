@@ -41,7 +41,9 @@ func (n *indexer) reserve(ctx context.Context, indexes []*index) {
 	n.reserving.Lock()
 	defer n.reserving.Unlock()
 	scope := n.deps.Eviction()
-	if n.deps.MaxMemory() == 0 || scope.AllKeys() { // eviction makes room as an index grows
+	data := n.deps.Store
+	mostlyBlessed := data.HasBlessedKeys() && data.UnevictableBytes(scope.Policy) > data.UsedBytes()/2
+	if n.deps.MaxMemory() == 0 || scope.AllKeys() && !mostlyBlessed { // eviction makes room as an index grows
 		return
 	}
 	// An altered index takes the memory of its predecessor if it must. An estimate for a new definition must not cause evictions.

@@ -9,7 +9,7 @@ import (
 // kept in the user's description, but changes no permission. Other unknown names remain errors, because a misspelled denial would
 // leave its command allowed.
 
-// family is the commands of a data type or module of Redis 8.8 or Valkey 9.1.
+// family is the commands of a data type or module of Redis 8.12 or Valkey 9.2.
 type family struct {
 	category string // "" if it has none
 	prefix   string
@@ -30,6 +30,8 @@ var families = []family{
 	{"topk", "topk.", "add count incrby info list query reserve"},
 	{"tdigest", "tdigest.", "add byrank byrevrank cdf create info max merge min quantile rank reset revrank trimmed_mean"},
 	{"", "v", "add card dim emb getattr info ismember links randmember range rem setattr sim"},
+	{"pathhash", "ph", "del get getall mget mset pathcount pathdel pathexists pathscan prefixes scan set"},
+	{"", "back", "up"},
 }
 
 func (f family) has(command string) bool {

@@ -221,6 +221,10 @@ func (l *List) Load(file, text string) ([]Change, error) {
 
 // loadLine reads one line into users, or says in wrong what is wrong with it.
 func (l *List) loadLine(users map[string]*User, wrong *strings.Builder, file string, number int, words []string) {
+	if words[0] == "role" {
+		fmt.Fprintf(wrong, "%s:%d: %v. ", file, number, ErrRoles)
+		return
+	}
 	if words[0] != "user" || len(words) < 2 {
 		fmt.Fprintf(wrong, "%s:%d should start with user keyword followed by the username. ", file, number)
 		return

@@ -63,6 +63,7 @@ var (
 	ErrNoPassword  = errors.New("The password you are trying to remove from the user does not exist")
 	ErrHash        = errors.New("The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters")
 	ErrDuplicate   = errors.New("Duplicate user found. A user can only be defined once in config files")
+	ErrRoles       = errors.New("Sextant does not support Valkey's ACL roles; give each user the rules of its roles")
 	ErrFirstArg    = errors.New("Allowing first-arg of a subcommand is not supported")
 )
 
@@ -205,6 +206,11 @@ func (e editor) one(rule string) error {
 	case "reset":
 		*u = *newUser(u.Name, e.open)
 		return nil
+	case "resetroles": // no user has any
+		return nil
+	}
+	if strings.HasPrefix(lowered(rule), "role=") {
+		return ErrRoles
 	}
 	switch rule[0] {
 	case '>', '#':

@@ -44,7 +44,26 @@ func (t *Table) WriteModules(w *resp.Writer) {
 // unsupportedModules maps the prefix of a module's commands to what the module provides.
 var unsupportedModules = map[string]string{"FT": "this search command", "TS": "this time series command"}
 
-// unknownCommand adds the reason for the commands of an unsupported module. Clients test for the start of the message.
+// unsupportedFeatures names the features of Redis and Valkey that this server lacks, with their commands.
+var unsupportedFeatures = []struct{ name, commands string }{
+	{"Valkey's path hashes", "PHDEL PHGET PHGETALL PHMGET PHMSET PHPATHCOUNT PHPATHDEL PHPATHEXISTS PHPATHSCAN PHPREFIXES PHSCAN PHSET"},
+	{"Valkey's ACL roles", "ACL|DELROLE ACL|GETROLE ACL|ROLES ACL|SETROLE"},
+	{"Redis's BACKUP; use sextant cluster backup", "BACKUP"},
+}
+
+// withUnsupportedFeature adds the reason to the error for an unknown command, if there is one.
+func withUnsupportedFeature(err resp.Error, fullName string) resp.Error {
+	for _, f := range unsupportedFeatures {
+		for name := range strings.FieldsSeq(f.commands) {
+			if strings.EqualFold(name, fullName) {
+				return resp.Error(strings.TrimSpace(string(err)) + " (Sextant does not support " + f.name + ")")
+			}
+		}
+	}
+	return err
+}
+
+// unknownCommand adds the reason for the commands of an unsupported module or feature. Clients test for the start of the message.
 func unknownCommand(argv [][]byte) resp.Error {
 	err := resp.ErrUnknownCommand(argv)
 	if name := argv[0]; len(name) > 2 && name[2] == '.' {
@@ -52,5 +71,5 @@ func unknownCommand(argv [][]byte) resp.Error {
 			return resp.Error(strings.TrimSpace(string(err)) + " (Sextant does not support " + feature + ")")
 		}
 	}
-	return err
+	return withUnsupportedFeature(err, string(argv[0][:min(len(argv[0]), longestName)]))
 }

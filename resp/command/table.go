@@ -187,7 +187,7 @@ func (t *Table) Find(argv [][]byte) (*Command, resp.Error) {
 		if len(argv) > 1 {
 			s := c.subs[string(upper(argv[1], &buf))]
 			if s == nil && c.Run == nil {
-				return nil, resp.ErrUnknownSubcommand(c.lower, argv[1])
+				return nil, withUnsupportedFeature(resp.ErrUnknownSubcommand(c.lower, argv[1]), c.lower+"|"+string(upper(argv[1], &buf)))
 			}
 			if s != nil {
 				c = s

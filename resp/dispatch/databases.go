@@ -26,12 +26,15 @@ func (c dbCall) crossesDatabases() bool {
 	return ok
 }
 
-// callsOf yields a request itself, or for EXEC the queued calls.
+// callsOf yields a request itself, and for EXEC the queued calls. It leaves out an EXEC without conditions.
 func (d *Dispatcher) callsOf(c *client, cmd *command.Command, argv [][]byte) iter.Seq[dbCall] {
 	return func(yield func(dbCall) bool) {
 		in := d.selection(c.sess.DB())
 		if cmd.Flags&command.Queued == 0 {
 			yield(dbCall{in, cmd, argv})
+			return
+		}
+		if len(argv) > 1 && !yield(dbCall{in, cmd, argv}) {
 			return
 		}
 		for _, q := range c.sess.Queue() {

@@ -158,8 +158,11 @@ func (w *worker) collect(c *client, cmd *command.Command, argv [][]byte) resp.Er
 				return err
 			}
 		}
-	} else if err := w.add(c, cmd, argv, one, false); err != "" {
-		return err
+	}
+	if len(argv) > 1 || cmd.Flags&command.Queued == 0 { // the conditions of EXEC have keys too
+		if err := w.add(c, cmd, argv, one, cmd.Flags&command.Queued != 0); err != "" {
+			return err
+		}
 	}
 	if cmd.Flags&(command.Queued|command.Watched) != 0 {
 		w.slots = watchedSlots(w.slots, &c.sess)

@@ -703,7 +703,6 @@ func TestAOFFilesThatAreNoGood(t *testing.T) {
 		"zeros before something": {files: files{two: set("a", "1") + "\x00\x00\x00" + set("b", "1")}, fails: "Bad file format"},
 		"zeros in the middle":    {files: files{one: set("a", "1") + "\x00\x00\x00", two: set("b", "1")}, fails: "Bad file format"},
 		"unknown command":        {files: files{two: set("a", "1") + recordOf("bla", "x")}, fails: "Unknown command 'bla' reading the append only file a.aof.2.incr.aof"},
-		"BLESS of Redis":         {files: files{two: set("a", "1") + recordOf("BLESS", "SET", "a", "NO-EVICT") + set("b", "2")}, want: files{"a": "1", "b": "2"}},
 		"damaged base":           {files: files{"/d/aofdir/a.aof.1.base.rdb": "REDIS0010\xfa\x05hello\xff12345678", two: set("a", "1")}, fails: "Error reading the RDB base file a.aof.1.base.rdb, AOF loading aborted"},
 		"base cut":               {files: files{"/d/aofdir/a.aof.1.base.rdb": "REDIS0010", two: set("a", "1")}, fails: "Error reading the RDB base file"},
 		"a file that is missing": {files: files{one: "-"}, fails: "The append log file a.aof.1.incr.aof doesn't exist: No such file or directory"},

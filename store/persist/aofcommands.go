@@ -33,6 +33,9 @@ func writeCommands(ctx context.Context, dst io.Writer, in *snapshot.Stream, o St
 			w.selectDB(img.DB)
 			v = img.Value()
 			_ = encoder.Encode(img.Key, &v, img.ExpireAt) // failed returns the same error
+			if img.Blessed {
+				_ = encoder.Bless()
+			}
 		}); err == nil {
 			err = w.finish(o.Info.Replication)
 		}

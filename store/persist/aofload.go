@@ -140,9 +140,7 @@ func sentence(err error) string {
 
 // aofFile is the load of one file.
 type aofFile struct {
-	known         []byte // the last command name that AOFLoad.Known accepted
-	warnedNoEvict bool
-
+	known  []byte // the last command name that AOFLoad.Known accepted
 	a      *AOF
 	loader *Loader
 	o      *AOFLoad
@@ -269,13 +267,6 @@ const toldFailures = 10
 // command executes the one at that offset.
 func (l *aofFile) command(ctx context.Context, argv [][]byte, at int64) error {
 	if len(l.known) == 0 || !bytes.Equal(l.known, argv[0]) {
-		if value.EqualFold(argv[0], "bless") && !l.o.Known(argv[0]) {
-			if !l.warnedNoEvict {
-				l.warnedNoEvict = true
-				l.a.o.Listener(blessIgnored{})
-			}
-			return nil
-		}
 		if !l.o.Known(argv[0]) {
 			return fmt.Errorf("Unknown command '%s' reading the append only file %s (at offset %d)", argv[0], l.f.Name, at)
 		}

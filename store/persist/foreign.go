@@ -29,11 +29,6 @@ type readerWarning struct {
 
 func (e readerWarning) String() string { return "Loading RDB data: " + e.text }
 
-// blessIgnored reports the command BLESS in an append-only file of Redis.
-type blessIgnored struct{ warning }
-
-func (blessIgnored) String() string { return "Loading the append only file: " + rdb.NoEvictWarning }
-
 // maxAlteredReports bounds the altered keys that one load names.
 const maxAlteredReports = 10_000
 
@@ -87,13 +82,13 @@ func (l *Loader) AdoptedValkey() bool { return l.valkey.Load() }
 // keeps the version that both Redis and Valkey read.
 func (o *StreamOptions) useDialect(valkey func() bool, content store.Content) {
 	o.Info.ValkeyDialect = valkey != nil && valkey()
-	o.Valkey = o.Info.ValkeyDialect && content&store.ExpiringFields != 0
+	o.Valkey = o.Info.ValkeyDialect && content == store.ExpiringFields // Valkey's format cannot hold the other kinds
 }
 
 // versionFor returns the oldest RDB version that can hold content.
 func versionFor(content store.Content) int {
 	switch {
-	case content&store.ExpiringMembers != 0:
+	case content&(store.ExpiringMembers|store.BlessedKeys) != 0:
 		return rdb.VersionRedis812
 	case content&store.ExpiringFields != 0:
 		return rdb.VersionRedis74

@@ -598,7 +598,7 @@ func writeRDB(ctx context.Context, out io.Writer, snap *snapshot.Snapshot, in *s
 	var v rdb.Value // here, because the encoder makes it escape: an allocation for each key kept the collector running
 	err := eachEntry(ctx, in, &o, w.Err, func(img *store.Image) {
 		w.Select(img.DB, uint64(snap.Keys(img.DB)), uint64(snap.Expires(img.DB)))
-		a := rdb.Attributes{Usage: usage, Idle: uint64(max(img.IdleSeconds, 0)), Freq: img.Freq}
+		a := rdb.Attributes{Usage: usage, Idle: uint64(max(img.IdleSeconds, 0)), Freq: img.Freq, Blessed: img.Blessed}
 		if img.ExpireAt != store.NoExpire {
 			a.ExpireAt = max(img.ExpireAt, 1) // 0 means never there
 		}

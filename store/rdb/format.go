@@ -9,7 +9,7 @@ const (
 	Version = 10
 	// VersionRedis74 has hash fields that expire.
 	VersionRedis74 = 12
-	// VersionRedis812 has set members that expire.
+	// VersionRedis812 has set members that expire, and blessed keys.
 	VersionRedis812 = 17
 
 	// The newest versions that are known: those of Redis 8.12 and Valkey 9.2.

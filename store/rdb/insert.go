@@ -7,12 +7,13 @@ type Keyspace interface {
 	SetValue(key []byte, v *value.Value, expireAt int64) (existed bool)
 	SetFreq(key []byte, freq uint8)
 	SetIdle(key []byte, seconds int64)
+	SetBlessed(key []byte, on bool) (changed bool)
 }
 
 // maxIdleSeconds keeps the idle time of a file from overflowing.
 const maxIdleSeconds = 1 << 40
 
-// Insert stores a record of KindKey with its expiry time, and reports whether the key existed. It restores the access
+// Insert stores a record of KindKey with its expiry time and blessing, and reports whether the key existed. It restores the access
 // frequency if lfu is set, and the idle time otherwise.
 func (r *Record) Insert(into Keyspace, lfu bool) (existed bool) {
 	expireAt := value.NoExpire
@@ -20,6 +21,9 @@ func (r *Record) Insert(into Keyspace, lfu bool) (existed bool) {
 		expireAt = r.ExpireAt
 	}
 	existed = into.SetValue(r.Key, (*value.Value)(&r.Value), expireAt)
+	if r.Blessed || existed {
+		into.SetBlessed(r.Key, r.Blessed)
+	}
 	switch {
 	case lfu && r.Usage == UsageFreq:
 		into.SetFreq(r.Key, r.Freq)

@@ -111,8 +111,6 @@ type Reader struct {
 	db      int
 	key     []byte
 
-	warnedNoEvict bool
-
 	// emptySkipped counts keys that were left out because their value had no element.
 	emptySkipped int64
 
@@ -240,10 +238,7 @@ func (r *Reader) Next(rec *Record) error {
 			if d.version.valkey || d.version.number < noEvictSince {
 				return d.version.refuseUnknown(op, at)
 			}
-			if !r.warnedNoEvict {
-				r.warnedNoEvict = true
-				r.o.warn(NoEvictWarning)
-			}
+			rec.Blessed = true
 		case opHashTemplate:
 			if d.version.valkey {
 				return &UnsupportedError{Offset: at, Reason: "the inline commands of Valkey's forkless sync are not supported"}
@@ -284,9 +279,6 @@ func (r *Reader) Next(rec *Record) error {
 		}
 	}
 }
-
-// NoEvictWarning is the warning for data in which Redis has protected keys with BLESS. Sextant ignores that flag and that command.
-const NoEvictWarning = "keys lose the NO-EVICT flag of BLESS, and can be evicted like any other key"
 
 // readEntry reads a key and its value. An error in the value names the key.
 func (r *Reader) readEntry(rdbType byte, at int64, rec *Record) error {

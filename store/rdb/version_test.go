@@ -85,14 +85,11 @@ var (
 	valkeyRefusals = map[int]string{6: "Pre-release module", 23: "path-hash", 242: "inline commands", 243: "slot migration", 246: "Pre-release function"}
 )
 
-func TestKeysWithTheNoEvictFlagLoadWithOneWarning(t *testing.T) {
-	const keys = "\xf9\x05\xf1\x00\x01a\x01v\xf1\x00\x01b\x01v\xff"
-	var warnings []string
-	items, _, err := readAll(strings.NewReader("REDIS0017"+keys+noChecksum), ReaderOptions{Warn: func(text string) { warnings = append(warnings, text) }})
+func TestNoEvictFlagAppliesToTheNextKey(t *testing.T) {
+	const keys = "\xf9\x05\xf1\x00\x01a\x01v\x00\x01b\x01v\xff"
+	items, _, err := readAll(strings.NewReader("REDIS0017"+keys+noChecksum), ReaderOptions{})
 	require.NoError(t, err)
-	require.Equal(t, []item{{Key: "a", Val: "v", Attributes: Attributes{Usage: UsageFreq, Freq: 5}}, {Key: "b", Val: "v"}}, items)
-	require.Len(t, warnings, 1)
-	require.Contains(t, warnings[0], "NO-EVICT")
+	require.Equal(t, []item{{Key: "a", Val: "v", Attributes: Attributes{Usage: UsageFreq, Freq: 5, Blessed: true}}, {Key: "b", Val: "v"}}, items)
 
 	_, _, err = readAll(strings.NewReader("REDIS0012"+keys+noChecksum), ReaderOptions{})
 	require.ErrorContains(t, err, "Unknown RDB encoding type 241")

@@ -148,6 +148,7 @@ type Attributes struct {
 	Usage    Usage
 	Idle     uint64 // seconds, with UsageIdle
 	Freq     byte   // logarithmic counter, with UsageFreq
+	Blessed  bool   // the key is exempt from eviction; it needs VersionRedis812
 }
 
 // Usage says which record of a key's use there is: maxmemory-policy decides that.
@@ -172,6 +173,9 @@ func (w *Writer) attributes(a Attributes) {
 	case UsageFreq:
 		e.Byte(opFreq)
 		e.Byte(a.Freq)
+	}
+	if a.Blessed {
+		e.Byte(opNoEvict)
 	}
 }
 

@@ -48,6 +48,7 @@ type item struct {
 	typ      value.Type
 	enc      value.Encoding
 	freq     uint8
+	blessed  bool
 }
 
 const (
@@ -68,7 +69,7 @@ func (b *Batch) All() iter.Seq[*store.Image] {
 			it := &b.items[i]
 			img = store.Image{
 				DB: int(it.db), Slot: it.slot, Type: it.typ, Encoding: it.enc,
-				ExpireAt: it.expireAt, IdleSeconds: it.idle, Freq: it.freq,
+				ExpireAt: it.expireAt, IdleSeconds: it.idle, Freq: it.freq, Blessed: it.blessed,
 			}
 			img.Key, data = data[:it.keyLen:it.keyLen], data[it.keyLen:]
 			switch {
@@ -138,7 +139,7 @@ func heapBytes(o value.Object) int64 {
 func (b *Batch) add(img *store.Image, l store.Loan, lent bool) {
 	it := item{
 		expireAt: img.ExpireAt, idle: img.IdleSeconds, keyLen: int32(len(img.Key)), db: int32(img.DB),
-		slot: img.Slot, typ: img.Type, enc: img.Encoding, freq: img.Freq,
+		slot: img.Slot, typ: img.Type, enc: img.Encoding, freq: img.Freq, blessed: img.Blessed,
 	}
 	b.data = append(b.data, img.Key...)
 	switch {

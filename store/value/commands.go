@@ -58,6 +58,17 @@ func (e *CommandEncoder) Encode(key []byte, v *Value, expireAt int64) error {
 	return e.err
 }
 
+// Bless emits the command that exempts the key of the last Encode from eviction.
+func (e *CommandEncoder) Bless() error {
+	e.argv, e.buf = e.argv[:0], e.buf[:0]
+	e.addText("BLESS")
+	e.addText("SET")
+	e.add(e.key)
+	e.addText("NO-EVICT")
+	e.flush()
+	return e.err
+}
+
 // restoreSmall emits v as one RESTORE, which keeps its encoding, unless v must be split.
 func (e *CommandEncoder) restoreSmall(v *Value) (done bool) {
 	if v.Object != nil && v.UncompressedBytes() > PieceBytes {

@@ -69,10 +69,19 @@ func (g GroupCommits) changedSince(ctx context.Context, c *endpoint.Client, befo
 // scan is CLUSTERSCAN with a numeric cursor. The cursor has all the state, so each call may come through another entry node.
 func (g GroupCommits) scan(ctx context.Context, c *endpoint.Client, u *endpoint.Unit, out *resp.Writer) error {
 	argv := u.Commands[0].Argv
+	var filter [][]byte
+	if u.Commands[0].Cmd.FullName() == "BLESS|SCAN" {
+		count, refusal := command.BlessScanCount(argv)
+		if refusal != "" {
+			return refusal
+		}
+		argv, filter = words("SCAN", string(argv[2]), "COUNT", strconv.FormatInt(count, 10)), words("FLAG", "NO-EVICT")
+	}
 	number, count, done, err := parseScan(argv)
 	if err != nil {
 		return err
 	}
+	argv = slices.Concat(argv, filter)
 	commits, _ := g()
 	number = scancursor.Unstamp(number, commits)
 	var keys elements

@@ -155,5 +155,8 @@ func RestoreCommand(rec *rdb.Record, payload []byte) []string {
 	case rdb.UsageFreq:
 		argv = append(argv, "FREQ", strconv.Itoa(int(rec.Freq)))
 	}
+	if rec.Blessed {
+		argv = append(argv, "NO-EVICT")
+	}
 	return argv
 }

@@ -91,7 +91,8 @@ func (a alteredKeys) describeAll() (lines []string) {
 
 // store queues a key's whole state for the target. rec is nil for a missing key.
 func (f *follower) store(key replay.Key, rec *rdb.Record) {
-	f.target.store(key, rec)
+	f.replayer.Blessings = f.replayer.Blessings || rec != nil && rec.Blessed
+	f.target.store(key, rec, f.replayer.Blessings)
 	f.vectors.copied(key, rec)
 	f.changes.Remove(key)
 	known := f.altered[key] != ""

@@ -131,12 +131,8 @@ func (f *follower) translate(ctx context.Context, argv []string) (replay.Effect,
 		}
 		f.db = db
 	}
-	if argv[0] == "BLESS" {
-		if !slices.Contains(f.skipped, rdb.NoEvictWarning) {
-			f.noteSkipped(rdb.NoEvictWarning)
-		}
-		return replay.Effect{}, nil
-	} else if f.followIndexes(argv) {
+	f.replayer.Blessings = f.replayer.Blessings || argv[0] == "BLESS"
+	if f.followIndexes(argv) {
 		return replay.Effect{}, nil
 	}
 	effect, err := replay.Translate(f.table, f.db, argv)

@@ -36,6 +36,8 @@ type sourceShard struct {
 	hasSeries bool  // surveyRules has found one
 	// foreignSeries is set if the source's time series have a format that cannot be loaded.
 	foreignSeries bool
+	// mayBless is set if the source has BLESS GET, until it has refused that command. readsBlessings is set once it has answered it.
+	mayBless, readsBlessings bool
 
 	primary *session.Remote
 	locator follow.Locator
@@ -217,6 +219,9 @@ func firstBatch(keys []replay.Key) []replay.Key {
 func (s *sourceShard) fetch(ctx context.Context, keys []replay.Key, visit func(key replay.Key, rec *rdb.Record, offset int64)) (n int, err error) {
 	keys = firstBatch(keys)
 	sizes, err := s.sizes(ctx, keys)
+	if err == nil {
+		err = s.tryBless(ctx, keys[0])
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -227,7 +232,11 @@ func (s *sourceShard) fetch(ctx context.Context, keys []replay.Key, visit func(k
 			read = "TYPE"
 		}
 		total += sizes[n]
-		commands = append(commands, [][]string{{"MULTI"}, {read, keys[n].Name}, {"PEXPIRETIME", keys[n].Name}, {"ROLE"}, {"EXEC"}}...)
+		commands = append(commands, [][]string{{"MULTI"}, {read, keys[n].Name}, {"PEXPIRETIME", keys[n].Name}, {"ROLE"}}...)
+		if s.readsBlessings {
+			commands = append(commands, []string{"BLESS", "GET", keys[n].Name})
+		}
+		commands = append(commands, []string{"EXEC"})
 	}
 	replies, err := s.ask(ctx, keys[0].DB, commands)
 	if err != nil {
@@ -235,7 +244,7 @@ func (s *sourceShard) fetch(ctx context.Context, keys []replay.Key, visit func(k
 	}
 	for i, key := range keys[:n] {
 		exec := replies[(i+1)*len(replies)/n-1].Elems
-		if len(exec) != 3 || len(exec[2].Elems) < 2 || exec[2].Elems[0].Text() != "master" {
+		if len(exec) < 3 || len(exec[2].Elems) < 2 || exec[2].Elems[0].Text() != "master" {
 			return 0, errNotPrimary
 		}
 		var rec *rdb.Record
@@ -247,9 +256,26 @@ func (s *sourceShard) fetch(ctx context.Context, keys []replay.Key, visit func(k
 		if err = s.tolerate(err); err != nil {
 			return 0, err
 		}
+		if rec != nil && len(exec) > 3 {
+			rec.Blessed = len(exec[3].Elems) > 0
+		}
 		visit(key, rec, exec[2].Elems[1].Int)
 	}
 	return n, nil
+}
+
+// tryBless finds out once whether the source answers BLESS GET, because a refusal would fail the transactions of fetch.
+func (s *sourceShard) tryBless(ctx context.Context, key replay.Key) error {
+	if !s.mayBless || s.readsBlessings {
+		return nil
+	}
+	replies, err := s.primary.ExchangeIn(ctx, key.DB, session.ReplyTimeout, []string{"BLESS", "GET", key.Name})
+	if err == nil {
+		refusal := replies[0].Err()
+		s.readsBlessings = refusal == nil || errors.Is(refusal, resp.ErrNoSuchKey)
+		s.mayBless = s.readsBlessings
+	}
+	return err
 }
 
 var errNotPrimary = errors.New("it is no longer a primary")

@@ -179,8 +179,8 @@ func (w *targetWriter) queue(key replay.Key, handle replyHandler, commands ...[]
 	}
 }
 
-// store queues a key's whole state. A nil rec deletes the key.
-func (w *targetWriter) store(key replay.Key, rec *rdb.Record) {
+// store queues a key's whole state. A nil rec deletes the key. blessings says that the target's key may be blessed.
+func (w *targetWriter) store(key replay.Key, rec *rdb.Record, blessings bool) {
 	if rec == nil {
 		w.queue(key, nil, []string{"UNLINK", key.Name})
 		return
@@ -189,7 +189,11 @@ func (w *targetWriter) store(key replay.Key, rec *rdb.Record) {
 		w.expiries.Note(rec)
 	}
 	w.payload = backup.AppendPayload(w.payload[:0], rec)
-	w.queue(key, nil, backup.RestoreCommand(rec, w.payload))
+	restore := backup.RestoreCommand(rec, w.payload)
+	if blessings && !rec.Blessed {
+		restore = append(restore, "EVICT")
+	}
+	w.queue(key, nil, restore)
 	if cap(w.payload) > writer.LargeBytes {
 		w.payload = nil
 	}

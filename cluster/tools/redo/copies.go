@@ -160,12 +160,20 @@ func (r *Replayer) onCopies(ctx context.Context, db int, argv []string, destinat
 	var cleanup [][]string
 	slices.Sort(keys)
 	for _, key := range slices.Compact(keys) {
-		state, err := r.read(ctx, db, key, []string{"DUMP", key}, []string{"PEXPIRETIME", key})
+		reads := [][]string{{"DUMP", key}, {"PEXPIRETIME", key}}
+		if r.blessings {
+			reads = append(reads, []string{"BLESS", "CHECK", key})
+		}
+		state, err := r.read(ctx, db, key, reads...)
 		if err != nil {
 			return nil, err
 		}
 		if expiry := strconv.FormatInt(max(state[1].Int, 0), 10); !state[0].IsNull() {
-			commands = append(commands, []string{"RESTORE", prefix + key, expiry, state[0].Text(), "REPLACE", "ABSTTL"})
+			restore := []string{"RESTORE", prefix + key, expiry, state[0].Text(), "REPLACE", "ABSTTL"}
+			if r.blessings {
+				restore = append(restore, split.BlessingOption(state[2]))
+			}
+			commands = append(commands, restore)
 			cleanup = append(cleanup, []string{"UNLINK", prefix + key})
 		}
 	}

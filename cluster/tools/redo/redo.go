@@ -40,6 +40,8 @@ type Replayer struct {
 	target Target
 	groups *slot.Groups
 	table  split.Table
+	// blessings says that the target can have blessed keys, so a copy must have that flag too.
+	blessings bool
 }
 
 // New returns a Replayer for a target with the given key groups.
@@ -47,6 +49,10 @@ func New(ctx context.Context, target Target, groups *slot.Groups) (*Replayer, er
 	r := &Replayer{target: target, groups: groups}
 	commands, err := r.ask(ctx, "COMMAND")
 	r.table = split.NewTable(commands)
+	if _, known := r.table["BLESS|CHECK"]; known { // the cluster refuses it until all members know it
+		_, refusal := r.ask(ctx, "BLESS", "SCAN", "0", "NO-EVICT", "COUNT", "1")
+		r.blessings = refusal == nil
+	}
 	return r, err
 }
 
@@ -63,6 +69,7 @@ func (r *Replayer) Apply(ctx context.Context, db int, argv []string) (err error)
 	if argv[0] == "SWAPDB" {
 		return r.target.Broadcast(ctx, argv)
 	}
+	r.blessings = r.blessings || argv[0] == "BLESS"
 	p := r.table.Plan(argv)
 	switch {
 	case p.Kind == split.ByKey:

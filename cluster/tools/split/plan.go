@@ -3,6 +3,8 @@ package split
 import (
 	"slices"
 	"strings"
+
+	"github.com/sextantdb/sextant/resp"
 )
 
 // Kind says what a Plan needs besides its steps.
@@ -95,4 +97,12 @@ func listEnd(word string) (letter, index string) {
 		return "L", "0"
 	}
 	return "R", "-1"
+}
+
+// BlessingOption returns the option of RESTORE that gives a key the state in a reply to BLESS CHECK.
+func BlessingOption(check resp.Value) string {
+	if check.Int == 1 {
+		return "NO-EVICT"
+	}
+	return "EVICT"
 }

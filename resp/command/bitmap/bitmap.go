@@ -54,6 +54,12 @@ func Commands(o Options) []command.Command {
 				History: []string{"7.0.0: BYTE and BIT"}},
 		},
 		{
+			Name: "BITRANGEINTARRAY", Since: "8.12.0", Arity: -4, Flags: command.ReadOnly, Reply: "[int...]", Run: bitRangeIntArray,
+			Args: "key start:int end:int [unit=BYTE|BIT] [LIMIT count:int] [ZEROS]",
+			Keys: []command.KeySpec{command.At(1, look)},
+			Doc:  command.Doc{Summary: "Returns the positions of the set or clear bits in a range of a string.", Complexity: "O(n+m) for n bytes looked at and m positions"},
+		},
+		{
 			Name: "BITOP", Since: "2.6.0", Arity: -4, Flags: write, Reply: "int", Run: bitop,
 			Dist: dist.Spec{Split: dist.Copy},
 			Args: "(operation=AND|OR|XOR|NOT|diff@8.2.0=DIFF|diff1@8.2.0=DIFF1|andor@8.2.0=ANDOR|one@8.2.0=ONE) destkey:key key...",

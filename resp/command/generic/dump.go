@@ -50,7 +50,9 @@ var payloadParsers = sync.Pool{New: func() any { return new(rdb.PayloadParser) }
 // restoreOptions are the words behind RESTORE's payload; idle and freq are -1 when not said.
 type restoreOptions struct {
 	replace, absTTL bool
-	idle, freq      int64
+	// Sextant's nodes and tools copy the flag of BLESS with NO-EVICT or EVICT. Otherwise a replaced key keeps its own.
+	setsBlessing, blessed bool
+	idle, freq            int64
 }
 
 func parseRestore(c *command.Ctx) (o restoreOptions, ok bool) {
@@ -62,6 +64,8 @@ func parseRestore(c *command.Ctx) (o restoreOptions, ok bool) {
 			o.replace = true
 		case command.Is(word, "ABSTTL"):
 			o.absTTL = true
+		case isBlessingOption(word):
+			o.setsBlessing, o.blessed = true, command.Is(word, noEvict)
 		case command.Is(word, "IDLETIME") && more && o.freq < 0:
 			i++
 			if o.idle, ok = c.Int(i); !ok {
@@ -224,7 +228,7 @@ func (f family) restoreValue(c *command.Ctx) {
 		}
 		c.Fail(resp.ErrBadDataFormat)
 		return
-	case v.TimedMembers() && c.Host.FeatureLevel() < feature.Release012:
+	case (v.TimedMembers() || o.blessed) && c.Host.FeatureLevel() < feature.Release012:
 		c.Fail(command.ErrFeatureLevel)
 		return
 	}
@@ -256,8 +260,11 @@ func (f family) restoreValue(c *command.Ctx) {
 	if existed {
 		c.NotifyOverwritten(key)
 	}
-	if mortal && !o.absTTL || d.rewritten {
+	if mortal && !o.absTTL || d.rewritten || o.setsBlessing {
 		propagateRestore(c, at, d.payload, o.absTTL)
+	}
+	if o.setsBlessing {
+		blessRestored(c, key, o.blessed)
 	}
 	c.Out.OK()
 }
@@ -266,7 +273,12 @@ func (f family) restoreValue(c *command.Ctx) {
 // has to live, and the value in that form.
 func propagateRestore(c *command.Ctx, at int64, payload []byte, absolute bool) {
 	argv := make([][]byte, 0, len(c.Argv)+1)
-	argv = append(argv, c.Argv...)
+	argv = append(argv, c.Argv[:4]...)
+	for _, option := range c.Argv[4:] {
+		if !isBlessingOption(option) {
+			argv = append(argv, option)
+		}
+	}
 	if at != store.NoExpire && !absolute {
 		argv[2] = strconv.AppendInt(nil, at, 10)
 		argv = append(argv, wordAbsTTL)

@@ -176,10 +176,10 @@ func Commands(o Options) []command.Command {
 			Doc:  command.Doc{Summary: "Copies the value of a key to another key.", Complexity: "O(n) for n elements or bytes"},
 		},
 		{
-			Name: "MOVE", Since: "1.0.0", Arity: 3, Flags: command.Write | command.Fast, Args: "key db:int", Reply: "int", Run: f.move,
+			Name: "MOVE", Since: "1.0.0", Arity: -3, Flags: command.Write | command.Fast, Args: "key db:int [REPLACE@9.2.0]", Reply: "int", Run: f.move,
 			Dist: dist.Spec{Traits: dist.OtherKeys},
 			Keys: []command.KeySpec{command.At(1, command.RW|command.ReadsValue|command.Update)},
-			Doc:  command.Doc{Summary: "Moves a key to another database.", Complexity: "O(1)"},
+			Doc:  command.Doc{Summary: "Moves a key to another database.", Complexity: "O(1)", History: []string{"9.2.0: REPLACE, in Valkey"}},
 		},
 		{
 			Name: "DUMP", Since: "2.6.0", Arity: 2, Flags: command.ReadOnly, Args: "key", Reply: "bulk | nil", Run: f.dump, Keys: oneRead, Tips: nondet,
@@ -220,6 +220,7 @@ func Commands(o Options) []command.Command {
 			Tips: []string{"request_policy:all_shards", "response_policy:special", "nondeterministic_output"},
 			Doc:  command.Doc{Summary: "Returns the name of a random key.", Complexity: "O(1)"},
 		},
+		blessCommand(),
 		{
 			Name: "OBJECT", Since: "2.2.3", Arity: -2,
 			Doc: command.Doc{Summary: "A container for commands that inspect the value at a key.", Complexity: "See the subcommands."},

@@ -81,6 +81,11 @@ func (f family) move(c *command.Ctx) {
 		c.Fail(resp.ErrMoveInCluster)
 		return
 	}
+	replace := len(c.Argv) == 4 && command.Is(c.Argv[3], "REPLACE")
+	if len(c.Argv) > 3 && !replace {
+		c.Fail(resp.ErrSyntax)
+		return
+	}
 	db, ok := database(c, 2)
 	if !ok {
 		return
@@ -91,11 +96,23 @@ func (f family) move(c *command.Ctx) {
 	}
 	key := c.Argv[1]
 	_, found := c.Write(key)
+	taken := false
+	if found && replace {
+		in(c, db, func() {
+			taken = c.Txn.Delete(key)
+			if taken {
+				propagateDeletion(c, key, f.LazyServerDel())
+			}
+		})
+		c.PropagateAs(c.Argv[:3]...) // Redis and earlier releases lack the option
+	}
 	if !found || !c.Txn.Move(key, db) {
 		c.Out.Int(0)
 		return
 	}
-	in(c, db, func() { c.Created(key) })
+	if !taken {
+		in(c, db, func() { c.Created(key) })
+	}
 	c.Notify(command.EventGeneric, "move_from", key)
 	in(c, db, func() { c.Notify(command.EventGeneric, "move_to", key) })
 	c.Out.Int(1)

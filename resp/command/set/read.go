@@ -19,7 +19,16 @@ func answerHas(c *command.Ctx, s value.SetView, m []byte) {
 }
 
 func sismember(c *command.Ctx) {
-	if s, ok := open(c, c.Argv[1]); ok {
+	reportsMissingKey := len(c.Argv) == 4 && command.Is(c.Argv[3], "XX")
+	if len(c.Argv) > 3 && !reportsMissingKey {
+		c.Fail(resp.ErrSyntax)
+		return
+	}
+	switch s, ok := open(c, c.Argv[1]); {
+	case !ok:
+	case reportsMissingKey && !c.Txn.Exists(c.Argv[1]):
+		c.Out.Int(-1)
+	default:
 		answerHas(c, s, c.Argv[2])
 	}
 }

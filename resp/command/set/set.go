@@ -60,9 +60,9 @@ func Commands(o Options) []command.Command {
 			Doc:  command.Doc{Summary: "Moves a member from one set to another.", Complexity: "O(1)"},
 		},
 		{
-			Name: "SISMEMBER", Since: "1.0.0", Arity: 3, Flags: readFast, Args: "key member", Reply: "int", Run: sismember,
+			Name: "SISMEMBER", Since: "1.0.0", Arity: -3, Flags: readFast, Args: "key member [XX@9.2.0]", Reply: "int", Run: sismember,
 			Keys: []command.KeySpec{command.At(1, command.RO)},
-			Doc:  command.Doc{Summary: "Returns whether a set has a member.", Complexity: "O(1)"},
+			Doc:  command.Doc{Summary: "Returns whether a set has a member.", Complexity: "O(1)", History: []string{"9.2.0: XX, in Valkey"}},
 		},
 		{
 			Name: "SMISMEMBER", Since: "6.2.0", Arity: -3, Flags: readFast, Args: "key member...", Reply: "[int...]", Run: smismember,

@@ -15,6 +15,7 @@ import (
 type increxCall struct {
 	by, lower, upper, time int // argv indexes of the arguments; 0 if absent
 	float, saturate, enx   bool
+	nx, xx                 bool // Valkey's
 	ttl                    lifetime
 }
 
@@ -23,6 +24,12 @@ func (r *increxCall) parse(c *command.Ctx) bool {
 		switch word := c.Argv[i]; {
 		case !r.saturate && command.Is(word, "SATURATE"):
 			r.saturate = true
+			continue
+		case !r.xx && command.Is(word, "NX"):
+			r.nx = true
+			continue
+		case !r.nx && command.Is(word, "XX"):
+			r.xx = true
 			continue
 		case !r.enx && r.ttl != persist && command.Is(word, "ENX"):
 			r.enx = true
@@ -188,7 +195,7 @@ func (a *arithmetic[N]) run(c *command.Ctx, r *increxCall) {
 	sum, within := a.clampedSum(old, by, lower, upper)
 	applied, ok := a.sub(sum, old)
 	switch {
-	case !within && !r.saturate:
+	case r.nx && found, r.xx && !found, !within && !r.saturate:
 		sum, applied = old, a.zero
 	case !ok:
 		c.Fail(a.overflow)

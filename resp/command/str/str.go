@@ -78,7 +78,7 @@ func Commands(o Options) []command.Command {
 		},
 		{
 			Name: "INCREX", Since: "8.8.0", Arity: -2, Flags: writeFast, Reply: "[int, int] | [double, double]", Run: increx,
-			Args: "key [increment=BYFLOAT float:double|BYINT integer:int] [SATURATE] [LBOUND lowerbound] [UBOUND upperbound] " + expiration + "PERSIST] [ENX]",
+			Args: "key [condition@9.2.0=NX|XX] [increment=BYFLOAT float:double|BYINT integer:int] [SATURATE] [LBOUND lowerbound] [UBOUND upperbound] " + expiration + "PERSIST] [ENX]",
 			Keys: []command.KeySpec{command.At(1, modify)},
 			Doc:  command.Doc{Summary: "Increments a number within bounds and sets its expiry. Returns the result and the applied increment.", Complexity: "O(1)"},
 		},

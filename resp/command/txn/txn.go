@@ -12,6 +12,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/resp/session"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 // Commands are the entries of the family.
@@ -24,11 +25,13 @@ func Commands() []command.Command {
 			Doc:  command.Doc{Summary: "Begins a transaction. Later commands are queued for EXEC.", Complexity: "O(1)"},
 		},
 		{
-			Name: "EXEC", Since: "1.2.0", Arity: 1, Reply: "[any...] | nil", Run: exec,
+			Name: "EXEC", Since: "1.2.0", Arity: -1, Reply: "[any...] | nil", Run: exec,
+			Args:  "[condition@9.2.0=IFEQ (ifeq=key value)|IFNE (ifne=key value)|NX nonexisting-key:key|XX existing-key:key]...",
+			Keys:  []command.KeySpec{command.Unknown(command.RO|command.ReadsValue, conditionKeys)},
 			Dist:  dist.Spec{Place: dist.Transaction, Hook: dist.Exec, Traits: dist.Session},
 			Flags: any | command.SkipSlowlog | command.InMulti | command.Queued | command.Watched,
-			Doc: command.Doc{Summary: "Runs the queued commands atomically, unless a watched key has changed.",
-				Complexity: "That of the commands queued"},
+			Doc: command.Doc{Summary: "Runs the queued commands atomically, unless a watched key has changed or a condition fails.",
+				Complexity: "That of the commands queued", History: []string{"9.2.0: IFEQ, IFNE, NX and XX, in Valkey"}},
 		},
 		{
 			Name: "DISCARD", Since: "2.0.0", Arity: 1, Reply: "OK", Run: discard,
@@ -79,6 +82,7 @@ func exec(c *command.Ctx) {
 		c.Fail(resp.ErrExecAbort)
 	case dirty:
 		c.Out.NullArray()
+	case len(c.Argv) > 1 && !conditionsHold(c):
 	default:
 		queue := c.Sess.Queue()
 		c.Out.Array(len(queue))
@@ -87,6 +91,39 @@ func exec(c *command.Ctx) {
 		}
 	}
 	c.Sess.EndMulti()
+}
+
+func conditionKeys(argv [][]byte, refs []command.KeyRef) ([]command.KeyRef, bool) {
+	conditions, ok := command.ExecConditions(argv)
+	for _, c := range conditions {
+		refs = append(refs, command.KeyRef{Index: c.KeyAt, Access: command.RO | command.ReadsValue})
+	}
+	return refs, ok
+}
+
+// conditionsHold evaluates the options of EXEC. If it reports false, it has written the reply.
+func conditionsHold(c *command.Ctx) bool {
+	conditions, ok := command.ExecConditions(c.Argv)
+	if !ok {
+		c.Fail(resp.ErrExecAbortBecause(command.ErrConditionSyntax))
+		return false
+	}
+	for _, condition := range conditions {
+		var text []byte
+		e, exists := c.Txn.Lookup(c.Argv[condition.KeyAt], store.NoTouch|store.NoStats)
+		if exists && condition.Compares {
+			if e.Type() != value.String {
+				c.Fail(resp.ErrExecAbortBecause(resp.ErrWrongType))
+				return false
+			}
+			text = e.Bytes(nil)
+		}
+		if !condition.Holds(c.Argv, exists, text) {
+			c.Out.NullArray()
+			return false
+		}
+	}
+	return true
 }
 
 // changed reports whether one of the watched keys is not what it was.

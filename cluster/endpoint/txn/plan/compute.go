@@ -24,13 +24,14 @@ type keyName struct {
 
 // operand is a key of the commands that run on copies.
 type operand struct {
-	db      int
-	key     []byte
-	slot    slot.Slot
-	copied  bool // otherwise the commands only ask whether it exists
-	written bool
-	grows   bool // it may receive data
-	probe   int  // index of its first probe
+	db            int
+	key           []byte
+	slot          slot.Slot
+	copied        bool // otherwise the commands only ask whether it exists
+	written       bool
+	grows         bool // it may receive data
+	probe         int  // index of its first probe
+	blessingProbe int  // index; only with Request.Blessings
 }
 
 // write returns a write of the operand. The first of args is its key.
@@ -85,6 +86,10 @@ func (b *builder) copyKeys(commands ...Command) *copies {
 	for _, o := range cp.operands {
 		if o.grows {
 			u.Grows = append(u.Grows, o.slot)
+		}
+		if b.request.Blessings {
+			o.blessingProbe = len(u.Ops)
+			u.Ops = append(u.Ops, txn.Op{Call: txn.Call{DB: o.db, Argv: blessWords("CHECK", o.key)}, Slot: o.slot, Write: o.written})
 		}
 		if !o.copied {
 			o.probe = b.probe(o.db, o.written, "EXISTS", o.key)
@@ -177,6 +182,9 @@ func (cp *copies) load(s *scratch, probed [][]byte) (before []keyState, failure 
 		if isError(failure) {
 			return nil, failure
 		}
+		if cp.request.Blessings && number(probed[o.blessingProbe]) == 1 {
+			s.do(o.db, append(blessWords("SET", o.key), []byte("NO-EVICT"))...)
+		}
 		if o.written {
 			before[i] = s.state(o)
 		}
@@ -203,13 +211,22 @@ func (cp *copies) clock(probed [][]byte) int64 {
 type keyState struct {
 	payload  []byte
 	expireAt int64
+	blessed  bool // only set by scratch.state
+}
+
+func blessWords(subcommand string, key []byte) [][]byte {
+	return [][]byte{[]byte("BLESS"), []byte(subcommand), key}
 }
 
 // stateOf takes the replies to DUMP and PEXPIRETIME.
-func stateOf(dump, expireAt []byte) keyState { return keyState{bulk(dump), max(number(expireAt), 0)} }
+func stateOf(dump, expireAt []byte) keyState {
+	return keyState{payload: bulk(dump), expireAt: max(number(expireAt), 0)}
+}
 
 func (s *scratch) state(o *operand) keyState {
-	return stateOf(s.do(o.db, []byte("DUMP"), o.key), s.do(o.db, []byte("PEXPIRETIME"), o.key))
+	k := stateOf(s.do(o.db, []byte("DUMP"), o.key), s.do(o.db, []byte("PEXPIRETIME"), o.key))
+	k.blessed = number(s.do(o.db, blessWords("CHECK", o.key)...)) == 1
+	return k
 }
 
 // restore returns the write that gives o this state on any release.
@@ -227,6 +244,13 @@ func (x *sandbox) changes(before []keyState) (writes []txn.Op) {
 			continue
 		}
 		after, events := x.state(o), x.events[keyName{o.db, string(o.key)}]
+		if after.blessed != before[i].blessed {
+			change := "unbless"
+			if after.blessed {
+				change = "bless"
+			}
+			events = append([][]byte{decimal(0), []byte(change), decimal(0)}, events...)
+		}
 		if len(events) == 0 && after.expireAt == before[i].expireAt && bytes.Equal(after.payload, before[i].payload) {
 			continue
 		}

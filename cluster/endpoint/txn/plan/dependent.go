@@ -170,8 +170,11 @@ func (b *builder) dependentTransaction(anchor slot.Slot) resp.Error {
 			written.add(c, c.usesWholeSlot())
 		}
 	}
-	cp := b.copyKeys(copied...)
+	cp, unmet := b.copyKeys(copied...), b.probeConditions()
 	b.decideBy(func(probed [][]byte) (writes []txn.Op, _ merge) {
+		if reply := unmet(probed); reply != nil {
+			return nil, fixed(reply)
+		}
 		if len(copied) > 0 {
 			var failure resp.Error
 			writes, outcomes, failure = cp.evaluate(probed)

@@ -18,8 +18,10 @@ func (b *builder) transaction(r *Request) resp.Error {
 		anchor = r.Commands[i].slot(keysOf(r.Commands[i])[0])
 	} else if len(r.Watched) > 0 {
 		anchor = r.Watched[0]
+	} else if r.Conditional != nil {
+		anchor = r.Groups.Of(r.Conditional.Argv[2])
 	}
-	if slices.ContainsFunc(r.Commands, Command.dependent) {
+	if r.Conditional != nil || slices.ContainsFunc(r.Commands, Command.dependent) {
 		return b.dependentTransaction(anchor)
 	}
 	b.reserve(len(r.Commands))

@@ -52,6 +52,10 @@ type Request struct {
 	Login    forwarding.Login
 	Proto    int
 	Groups   *slot.Groups
+	// Conditional is the EXEC of a transaction if it has conditions, and otherwise nil.
+	Conditional *Command
+	// Blessings says that all members know BLESS, so copies of keys must carry its flag.
+	Blessings bool
 	// Scripts are the scripts of its EVALSHA commands, as far as the entry node knows them.
 	Scripts [][]byte
 	// Advise, if set, returns the advice on key groups for a script that has failed because it needs these keys in one slot.

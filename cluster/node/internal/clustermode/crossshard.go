@@ -30,6 +30,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/lua"
 	"github.com/sextantdb/sextant/resp/observe"
+	"github.com/sextantdb/sextant/store/feature"
 	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/persist"
 	"github.com/sextantdb/sextant/store/slot"
@@ -211,6 +212,10 @@ func (h crossSlotHandler) serve(ctx context.Context, c *endpoint.Client, u *endp
 	for _, cmd := range u.Commands {
 		r.Commands = append(r.Commands, plan.Command{Cmd: cmd.Cmd, Argv: cmd.Argv, DB: cmd.DB})
 	}
+	if exec := u.Conditional; exec != nil {
+		r.Conditional = &plan.Command{Cmd: exec.Cmd, Argv: exec.Argv, DB: exec.DB}
+	}
+	r.Blessings = c.View().Supports(feature.Release012)
 	for _, w := range u.Watches {
 		r.Watches = append(r.Watches, crossshard.Watch{Slot: w.Slot, Node: w.Link.Node(), Send: func(ctx context.Context, argv [][]byte) crossshard.Delivery {
 			return delivery(w.Link.Do(ctx, stepCall(argv)))

@@ -11,6 +11,9 @@ func TestLaterDirectivesAreIgnoredOnlyWhereThatIsSafe(t *testing.T) {
 	for line, accepted := range map[string]bool{
 		"repl-compression lz4": true, "forkless-policy prefer-forkless": true, "forkless-infrastructure-enabled yes": true,
 		"bitmap-default-roaring yes": true, "json-auto-create-deep-paths no": true, `tls-groups ""`: true,
+		"cluster-bus-port-protected-mode no": true, "io-threads-client-types normal replica": true, `io-threads-client-types "normal replica"`: true,
+		`tls-expected-peer-name ""`: true, "tls-expected-peer-name node.example.com": false, "preload-file rdb:/data/seed.rdb": false,
+		"tls-alt-cert-file other.crt": false, "maxmemory-scripts 5%": true,
 		"json-auto-create-deep-paths yes": false, "tls-groups X25519": false,
 	} {
 		_, err := Load([]string{"-"}, t.TempDir(), strings.NewReader(line))

@@ -231,6 +231,8 @@ func (c *Config) parseLine(v *Values, line string, in setting) error {
 		return nil
 	case name == "user" && len(args) >= 1:
 		return c.declare(args)
+	case name == "role":
+		return acl.ErrRoles
 	case name == "loadmodule" && len(args) >= 1:
 		return c.loadModule(v, args[0], args[1:], in)
 	case name == "sentinel" && !c.Sentinel:

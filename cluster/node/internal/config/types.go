@@ -335,8 +335,7 @@ func formatEvents(classes command.EventClass) string {
 	out := ""
 	skip := command.EventClass(0)
 	if classes&eventAll == eventAll {
-		// n is not part of A, but Redis prints it only when A is not.
-		out, skip = "A", eventAll|command.EventNew
+		out, skip = "A", eventAll
 	}
 	for _, l := range eventLetters {
 		if classes&l.value != 0 && skip&l.value == 0 {

@@ -34,6 +34,7 @@ func (n *Node) registerStats(s *stat.Section, keyspace *stat.Sample[store.Stats]
 	s.Counted("expired_time_cap_reached_count", "expiry rounds that ran out of time", &d.ExpireStopped)
 	s.Int("expire_cycle_cpu_milliseconds", "time spent in expiry rounds", stat.Count, func() int64 { return d.ExpireNs.Load() / 1e6 })
 	s.Counted("evicted_keys", "keys evicted at maxmemory", &d.Evicted)
+	keyspace.Int("blessed_keys", "keys that BLESS protects from eviction", stat.Gauge, func(k store.Stats) int64 { return k.BlessedKeys })
 	s.Counted("lock_waits", "requests that waited for a script or for a contended stripe", &d.LockWaits)
 	s.Counted("evicted_clients", "clients closed at maxmemory-clients", &net.Evicted)
 	s.Int("total_eviction_exceeded_time", "milliseconds above maxmemory", stat.Count, func() int64 {

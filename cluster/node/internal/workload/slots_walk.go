@@ -43,10 +43,11 @@ func (w *memoryWalk) metrics() (metrics []slotMetric) {
 // run measures slots, and then calls reply, which must not use keys.
 func (w *memoryWalk) run(c *command.Ctx, slots []slot.Slot, reply func(*command.Ctx)) {
 	w.reply, w.slots = reply, map[slot.Slot]slotUsage{}
+	anyBlessed := c.Txn.Store().HasBlessedKeys()
 	for _, sl := range slots {
 		w.slots[sl] = slotUsage{keys: int64(c.Txn.TotalInSlot(sl))}
 		for db := range c.Txn.EachDB {
-			if c.Txn.CountInSlot(sl) > 0 && (w.withCaches || !w.caches.Has(db)) {
+			if c.Txn.CountInSlot(sl) > 0 && (w.withCaches || anyBlessed || !w.caches.Has(db)) {
 				w.pending = append(w.pending, slotInDatabase{sl, db})
 			}
 		}
@@ -68,13 +69,14 @@ func (w *memoryWalk) measureNext(t *store.Txn) {
 	at := w.pending[0]
 	defer t.SelectDB(t.DB())
 	t.SelectDB(at.db)
-	var bytes int64
-	w.pos = t.WalkSlot(at.slot, w.pos, walkStepKeys, func(e store.Entry) { bytes += e.MemoryUsage() })
 	usage := w.slots[at.slot]
-	usage.bytes += bytes
-	if !w.caches.Has(at.db) {
-		usage.protectedBytes += bytes
-	}
+	w.pos = t.WalkSlot(at.slot, w.pos, walkStepKeys, func(e store.Entry) {
+		bytes := e.MemoryUsage()
+		usage.bytes += bytes
+		if e.Blessed() || !w.caches.Has(at.db) {
+			usage.protectedBytes += bytes
+		}
+	})
 	w.slots[at.slot] = usage
 	if w.pos == 0 {
 		w.pending = w.pending[1:]

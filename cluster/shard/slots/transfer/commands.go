@@ -59,7 +59,7 @@ func Commands(e *Engine) []command.Command {
 		entry("CANCELSLOTMIGRATIONS", 2, admin, "", "OK", "Cancels this node's slot exports.", "O(N), N jobs", (*Engine).cancelExports),
 		flushSlot,
 		list,
-		entry("MIGRATESLOTS", -7, admin, "(job=SLOTSRANGE "+rangeArgs+" NODE node-id [RATE bytes-per-second:int] [NOEVICT])...", "OK",
+		entry("MIGRATESLOTS", -7, admin, "(job=SLOTSRANGE "+rangeArgs+" NODE node-id [AUTH (auth=username password)] [RATE bytes-per-second:int] [NOEVICT])...", "OK",
 			"Starts moving slots atomically from this node to others.", "O(N), N slots", (*Engine).migrateSlots),
 		migration,
 		entry("TRANSFERSLOTS", -9, admin|command.NoScript|command.NoMulti, "version:int (role=IMPORT|EXPORT|STORE|LOG|KEYS) job-id sender-id receiver-id "+rangeArgs, "OK",
@@ -71,7 +71,13 @@ func Commands(e *Engine) []command.Command {
 func anyJob(*job) bool { return true }
 
 func (e *Engine) migrateSlots(c *command.Ctx) {
-	if _, refusal := e.startExports(c.Argv[2:]); refusal != "" {
+	args := slices.Clone(c.Argv[2:])
+	for i := 2; i < len(c.Argv); i++ {
+		if command.Is(c.Argv[i], "AUTH") {
+			c.Redact(i+1, min(i+3, len(c.Argv)))
+		}
+	}
+	if _, refusal := e.startExports(args); refusal != "" {
 		c.Fail(refusal)
 		return
 	}
@@ -122,6 +128,9 @@ func parseExports(v *topology.View, args [][]byte) (jobs []*job, _ resp.Error) {
 		}
 		j := newJob(true, target, slots)
 		args = rest[2:]
+		if len(args) >= 3 && command.Is(args[0], "AUTH") {
+			j.login, args = []string{"AUTH", string(args[1]), string(args[2])}, args[3:]
+		}
 		if len(args) >= 2 && command.Is(args[0], "RATE") {
 			var ok bool
 			j.rate, ok = value.ParseInt(args[1])

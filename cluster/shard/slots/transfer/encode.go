@@ -28,10 +28,14 @@ type record struct {
 	key []byte
 	value.Value
 	expireAt int64
+	blessed  bool
 }
 
 // encode passes the commands that create the key to e.Emit.
 func (r *record) encode(e *value.CommandEncoder) error {
 	e.Dumper = rdb.Dumper{}
-	return e.Encode(r.key, &r.Value, r.expireAt)
+	if err := e.Encode(r.key, &r.Value, r.expireAt); err != nil || !r.blessed {
+		return err
+	}
+	return e.Bless()
 }

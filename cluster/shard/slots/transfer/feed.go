@@ -216,7 +216,7 @@ func (f *feed) copyStale() (size int64) {
 func (f *feed) copyEntry(e store.Entry) (size int64) {
 	size = e.MemoryUsage()
 	r := &f.record
-	*r = record{e.Key(), e.Value(), e.ExpireAt()}
+	*r = record{e.Key(), e.Value(), e.ExpireAt(), e.Blessed()}
 	if r.UncompressedBytes() <= value.PieceBytes {
 		_ = r.encode(&f.encoder) // its Emit cannot fail
 	} else {

@@ -37,8 +37,9 @@ type job struct {
 	id        string
 	exporting bool
 	slots     slot.Set
-	rate      int64 // bytes per second for the copy; 0 is unlimited
-	noEvict   bool  // of an export: the target must not evict before the handoff
+	rate      int64    // bytes per second for the copy; 0 is unlimited
+	login     []string // of an export: the AUTH command that it sends to the target, or nil
+	noEvict   bool     // of an export: the target must not evict before the handoff
 	created   time.Time
 	term      context.Context
 	ctx       context.Context // a child of term

@@ -76,7 +76,7 @@ func (s *keySender) send(key keygroup.Key) error {
 		if !exists {
 			return nil
 		}
-		r := record{key.Name, entry.Value(), entry.ExpireAt()}
+		r := record{key.Name, entry.Value(), entry.ExpireAt(), entry.Blessed()}
 		if r.UncompressedBytes() <= value.PieceBytes {
 			return r.encode(&s.encoder)
 		}

@@ -3,6 +3,7 @@ package transfer
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -18,6 +19,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/membership/peers"
 	"github.com/sextantdb/sextant/cluster/shard/slots/protocol"
 	"github.com/sextantdb/sextant/cluster/topology"
+	"github.com/sextantdb/sextant/resp"
 )
 
 // wireVersion is the version of the frames; docs/internals/formats.md specifies them.
@@ -116,9 +118,12 @@ func (e *Engine) dialAs(ctx context.Context, j *job, peer *topology.Node, role s
 	for _, r := range j.slots.Ranges() {
 		argv = append(argv, strconv.Itoa(int(r.First)), strconv.Itoa(int(r.Last)))
 	}
-	reply, err := c.DoContext(login, argv...)
-	if err == nil {
-		err = reply.Err()
+	for _, request := range [][]string{j.login, argv} {
+		if request != nil && err == nil {
+			var reply resp.Value
+			reply, err = c.DoContext(login, request...)
+			err = cmp.Or(err, reply.Err())
+		}
 	}
 	if err != nil {
 		_ = c.Close()

@@ -13,7 +13,7 @@ import (
 
 // mayEvict reports whether the node may evict a key of database db.
 func (e *Engine) mayEvict(db int, entry store.Entry) bool {
-	return e.Store.EvictionScope().Allows(db, entry.ExpireAt() != store.NoExpire)
+	return !entry.Blessed() && e.Store.EvictionScope().Allows(db, entry.ExpireAt() != store.NoExpire)
 }
 
 func (e *Engine) isPinned(db int, entry store.Entry) bool { return !e.mayEvict(db, entry) }
@@ -21,7 +21,7 @@ func (e *Engine) isPinned(db int, entry store.Entry) bool { return !e.mayEvict(d
 // PinnedBytes is SlotBytes for the keys that the node must not evict.
 func (e *Engine) PinnedBytes(ctx context.Context, slots *slot.Set, compresses bool) ([]int64, error) {
 	bytes := make([]int64, slot.Count)
-	if !e.Store.EvictionScope().AllKeys() {
+	if !e.Store.EvictionScope().AllKeys() || e.Store.HasBlessedKeys() {
 		e.measureKeys(ctx, slots, compresses, e.isPinned, func(s slot.Slot, size slotSize) { bytes[s] = size.onTarget() })
 	}
 	return bytes, ctx.Err()

@@ -80,7 +80,7 @@ func Translate(t split.Table, db int, argv []string) (e Effect, err error) {
 	run := func(argv ...string) { e.Steps = append(e.Steps, Step{Key: Key{db, argv[1]}, Argv: argv}) }
 	recopy := func(key string) { e.Steps = append(e.Steps, Step{Key: Key{db, key}}) }
 	switch n := len(args); {
-	case name == "MOVE" && n == 2:
+	case name == "MOVE" && n >= 2:
 		run("UNLINK", args[0])
 		db, err = strconv.Atoi(args[1])
 		e.Steps[0].Move = &Move{To: Key{db, args[0]}}

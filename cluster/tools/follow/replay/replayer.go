@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/sextantdb/sextant/cluster/tools/split"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -24,6 +25,8 @@ type Sender func(key Key, handle func(replies []resp.Value), commands ...[]strin
 // the source. The steps on the second key wait for that reply, while those on other keys proceed.
 type Replayer struct {
 	Groups *slot.Groups // of the target
+	// Blessings says that the target may have blessed keys from this source, so a move must copy that flag.
+	Blessings bool
 
 	exceptions *Exceptions
 	send       Sender
@@ -143,6 +146,9 @@ func (r *Replayer) moveAcrossSlots(s Step, offset int64) {
 	m, take := s.Move, [][]string{s.Argv}
 	if m.Push == "" {
 		take = [][]string{{"DUMP", s.Key.Name}, {"PEXPIRETIME", s.Key.Name}, s.Argv}
+		if r.Blessings {
+			take = slices.Insert(take, 2, []string{"BLESS", "CHECK", s.Key.Name})
+		}
 		r.valueMoves++
 	}
 	var taken bool
@@ -161,6 +167,9 @@ func (r *Replayer) moveAcrossSlots(s Step, offset int64) {
 				put = []string{m.Push, m.To.Name, replies[0].Text()}
 			default:
 				put = []string{"RESTORE", m.To.Name, strconv.FormatInt(max(replies[1].Int, 0), 10), replies[0].Text(), "REPLACE", "ABSTTL"}
+				if len(take) > 3 {
+					put = append(put, split.BlessingOption(replies[2]))
+				}
 			}
 		}, take...)
 	})

@@ -118,6 +118,8 @@ func (l *Limits) MayAllocate(s *session.Session, txn *store.Txn, bytes int64) bo
 		room = min(room, room-txn.UsedBytes()+l.in.Store.CacheBytes())
 	case !scope.AllKeys():
 		room = min(room, room-txn.UsedBytes()+limit/volatileShare)
+	case l.in.Store.HasBlessedKeys():
+		room -= l.in.Store.UnevictableBytes(scope.Policy)
 	}
 	return bytes <= room
 }

@@ -1,0 +1,26 @@
+package command
+
+import (
+	"github.com/sextantdb/sextant/resp"
+	"github.com/sextantdb/sextant/store/value"
+)
+
+// BlessScanCount checks the words that follow the cursor of BLESS SCAN, and returns its COUNT. REQUIRES: the arity is valid.
+func BlessScanCount(argv [][]byte) (int64, resp.Error) {
+	const defaultCount = 1024
+	switch {
+	case !Is(argv[3], "NO-EVICT"):
+		return 0, resp.ErrSyntax
+	case len(argv) == 4:
+		return defaultCount, ""
+	case len(argv) != 6 || !Is(argv[4], "COUNT"):
+		return 0, resp.ErrSyntax
+	}
+	count, ok := value.ParseInt(argv[5])
+	if !ok {
+		return 0, resp.ErrNotInteger
+	} else if count < 1 {
+		return 0, "ERR value is out of range, must be between 1 and 9223372036854775807"
+	}
+	return count, ""
+}
