@@ -25,10 +25,10 @@ func (r *increxCall) parse(c *command.Ctx) bool {
 		case !r.saturate && command.Is(word, "SATURATE"):
 			r.saturate = true
 			continue
-		case !r.xx && command.Is(word, "NX"):
+		case !r.nx && !r.xx && command.Is(word, "NX"):
 			r.nx = true
 			continue
-		case !r.nx && command.Is(word, "XX"):
+		case !r.nx && !r.xx && command.Is(word, "XX"):
 			r.xx = true
 			continue
 		case !r.enx && r.ttl != persist && command.Is(word, "ENX"):

@@ -97,6 +97,7 @@ const (
 	number notation = iota
 	memory
 	memoryOrPercent // per cent are kept as negative numbers
+	memoryOrOff     // -1 turns a feature off. Files get the plain number.
 	octal
 )
 
@@ -142,6 +143,11 @@ func integer(name, alias string, as notation, low, high, initial int64, f direct
 
 func (as notation) parse(s string) (int64, error) {
 	switch as {
+	case memoryOrOff:
+		if n, ok := strictInt(s); ok {
+			return n, nil
+		}
+		return memory.parse(s)
 	case memory, memoryOrPercent:
 		if n, ok := parseMemory(s); ok {
 			return n, nil

@@ -18,7 +18,7 @@ var laterDirectives = [...]struct{ name, initial, why string }{
 	{"backupdirname", "backupdir", "there is no BACKUP command; use sextant cluster backup"},
 	{"bgsave-default-method", "fork", "the node never forks"},
 	{"bitmap-default-roaring", "no", "bitmaps are always strings"},
-	{"cluster-bus-port-protected-mode", "yes", "cluster-bus-auth and protected-mode protect the bus"},
+	{"cluster-bus-port-protected-mode", "yes", "the bus is protected by cluster-bus-auth and protected-mode"},
 	{"cluster-compatibility-sample-ratio", "0", "nothing is sampled"},
 	{"cluster-config-save-behavior", "sync", "votes are always made durable"},
 	{"cluster-message-gossip-perc", "10", "the amount of gossip is not configurable"},
