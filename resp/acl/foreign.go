@@ -31,7 +31,7 @@ var families = []family{
 	{"tdigest", "tdigest.", "add byrank byrevrank cdf create info max merge min quantile rank reset revrank trimmed_mean"},
 	{"", "v", "add card dim emb getattr info ismember links randmember range rem setattr sim"},
 	{"pathhash", "ph", "del get getall mget mset pathcount pathdel pathexists pathscan prefixes scan set"},
-	{"", "back", "up"},
+	{"", "back", "up"}, // BACKUP
 }
 
 func (f family) has(command string) bool {

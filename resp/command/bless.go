@@ -1,6 +1,8 @@
 package command
 
 import (
+	"math"
+
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/value"
 )
@@ -20,7 +22,7 @@ func BlessScanCount(argv [][]byte) (int64, resp.Error) {
 	if !ok {
 		return 0, resp.ErrNotInteger
 	} else if count < 1 {
-		return 0, "ERR value is out of range, must be between 1 and 9223372036854775807"
+		return 0, resp.ErrRange(1, math.MaxInt64)
 	}
 	return count, ""
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
+	"github.com/sextantdb/sextant/store/feature"
 	"github.com/sextantdb/sextant/store/slot"
 )
 
@@ -31,7 +32,7 @@ type operand struct {
 	written       bool
 	grows         bool // it may receive data
 	probe         int  // index of its first probe
-	blessingProbe int  // index; only with Request.Blessings
+	blessingProbe int  // index; only if Request.knowsBless
 }
 
 // write returns a write of the operand. The first of args is its key.
@@ -87,7 +88,7 @@ func (b *builder) copyKeys(commands ...Command) *copies {
 		if o.grows {
 			u.Grows = append(u.Grows, o.slot)
 		}
-		if b.request.Blessings {
+		if b.request.knowsBless() {
 			o.blessingProbe = len(u.Ops)
 			u.Ops = append(u.Ops, txn.Op{Call: txn.Call{DB: o.db, Argv: blessWords("CHECK", o.key)}, Slot: o.slot, Write: o.written})
 		}
@@ -182,7 +183,7 @@ func (cp *copies) load(s *scratch, probed [][]byte) (before []keyState, failure 
 		if isError(failure) {
 			return nil, failure
 		}
-		if cp.request.Blessings && number(probed[o.blessingProbe]) == 1 {
+		if cp.request.knowsBless() && number(probed[o.blessingProbe]) == 1 {
 			s.do(o.db, append(blessWords("SET", o.key), []byte("NO-EVICT"))...)
 		}
 		if o.written {
@@ -213,6 +214,9 @@ type keyState struct {
 	expireAt int64
 	blessed  bool // only set by scratch.state
 }
+
+// knowsBless reports whether all members know BLESS, so that the copy of a key must have its flag.
+func (r *Request) knowsBless() bool { return r.Level == 0 || r.Level >= feature.Release012 }
 
 func blessWords(subcommand string, key []byte) [][]byte {
 	return [][]byte{[]byte("BLESS"), []byte(subcommand), key}

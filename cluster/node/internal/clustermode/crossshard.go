@@ -30,7 +30,6 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/lua"
 	"github.com/sextantdb/sextant/resp/observe"
-	"github.com/sextantdb/sextant/store/feature"
 	"github.com/sextantdb/sextant/store/journal"
 	"github.com/sextantdb/sextant/store/persist"
 	"github.com/sextantdb/sextant/store/slot"
@@ -215,7 +214,6 @@ func (h crossSlotHandler) serve(ctx context.Context, c *endpoint.Client, u *endp
 	if exec := u.Conditional; exec != nil {
 		r.Conditional = &plan.Command{Cmd: exec.Cmd, Argv: exec.Argv, DB: exec.DB}
 	}
-	r.Blessings = c.View().Supports(feature.Release012)
 	for _, w := range u.Watches {
 		r.Watches = append(r.Watches, crossshard.Watch{Slot: w.Slot, Node: w.Link.Node(), Send: func(ctx context.Context, argv [][]byte) crossshard.Delivery {
 			return delivery(w.Link.Do(ctx, stepCall(argv)))
