@@ -39,6 +39,7 @@ var deliberate = []struct{ difference, reason, commands string }{
 	{"+movablekeys", "The sources are keys too, so key permissions and slot checks cover them.", "cms.merge tdigest.merge"},
 	{"-readonly -@read", "It is a container, and its subcommands have both.", "json.debug"},
 	{"-blocking -@blocking", "As in Redis 7.2. A user with -@blocking can still wait for durability.", "wait waitaof"},
+	{"+movablekeys +no_mandatory_keys", "As in Valkey 9.2, its conditions name keys.", "exec"},
 	{"+noscript", "As in Redis 7.2.", "waitaof"},
 	{"-denyoom", "As in Redis 7.2. A full server still accepts subscribers.", "psubscribe ssubscribe subscribe"},
 	{"-loading", "As in Redis 7.2.",
@@ -48,7 +49,8 @@ var deliberate = []struct{ difference, reason, commands string }{
 
 // additional lists the commands that Redis 8.8 lacks, by whether -@dangerous denies them. A new command has to be classified here.
 var additional = map[bool]string{
-	true: `client|import-stream cluster|archive cluster|cancelslotmigrations cluster|flushslot cluster|forward cluster|getslotmigrations
+	true: `bless|clear bless|set
+		client|import-stream cluster|archive cluster|cancelslotmigrations cluster|flushslot cluster|forward cluster|getslotmigrations
 		cluster|localstate cluster|migrateslots cluster|moveslotsrange cluster|probe cluster|resolve cluster|shape cluster|standby
 		cluster|transactions cluster|transferslots cluster|txnstep cluster|txnwait cluster|voters commandlog|get commandlog|len
 		commandlog|reset ft._restore ft._shard ft._unlink keygroup|add keygroup|del keygroup|dismiss keygroup|proposals markbackup
@@ -58,7 +60,7 @@ var additional = map[bool]string{
 		json.debug|length json.debug|memory json.peekmset keygroup keygroup|help keygroup|list lmovem script|show sdiffcard sharedstate
 		sharedstate|help sunioncard tdigest.loadchunk topk.loadchunk vloadchunk xpeekgroup ts.add ts.alter ts.create ts.createrule ts.decrby ts.del
 		ts.deleterule ts.get ts.incrby ts.info ts.loadchunk ts.madd ts.mget ts.mrange ts.mrevrange ts.queryindex ts.range ts.revrange
-		timeseries.refreshcluster`,
+		timeseries.refreshcluster bitrangeintarray bless bless|check bless|get bless|scan`,
 }
 
 // recordedTraits returns the flags and @categories of Redis's commands by name.

@@ -45,6 +45,8 @@ var described = map[string]string{
 	"shutdown docs tokens": "SAFE and FAILOVER, of Valkey 9",
 	"zinter docs tokens":   "COUNT, of 8.8", "zinterstore docs tokens": "the same", "zunion docs tokens": "the same", "zunionstore docs tokens": "the same",
 	"cluster|replicate arity": "NO ONE, of Valkey 9", "cluster|replicate docs tokens": "the same", "cluster|setslot docs tokens": "TIMEOUT, of Valkey 8",
+	"move arity": "REPLACE, of Valkey 9.2", "move docs tokens": "the same", "sismember arity": "XX, of Valkey 9.2", "sismember docs tokens": "the same",
+	"exec arity": "conditions, of Valkey 9.2", "exec flags": "the same", "exec keys": "the same", "exec docs tokens": "the same", "exec docs keys": "the same",
 	"sort docs keys": "ours are told for arguments that are keys, not for patterns of keys", "sort_ro docs keys": "as SORT",
 }
 

@@ -72,7 +72,7 @@ var edits = map[string][]string{
 
 // noEdit lists the commands that fail on a compressed value or leave it as it is, and those that a script cannot send.
 var noEdit = strings.Fields(`INCR INCRBY INCRBYFLOAT INCREX DECR DECRBY DELIFEQ SETNX MSETNX PERSIST SORT
-	HIMPORT|SET MIGRATE RESTORE RESTORE-ASKING`)
+	BLESS|SET BLESS|CLEAR HIMPORT|SET MIGRATE RESTORE RESTORE-ASKING`)
 
 // sweep runs a command on each key, or at each node of the one key.
 const sweep = `for i = 1, ARGV[1] do

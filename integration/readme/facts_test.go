@@ -324,6 +324,11 @@ var differences = map[string]string{
 	"SENTINEL|FAILOVER arity": "COORDINATED, of Valkey 9", "SENTINEL|FAILOVER arguments": "the same",
 	"CLUSTER|REPLICATE arity": "NO ONE, of Valkey 9", "CLUSTER|REPLICATE arguments": "the same", "CLUSTER|SETSLOT arguments": "TIMEOUT, of Valkey 8",
 
+	"MOVE arity": "REPLACE, of Valkey 9.2", "MOVE arguments": "the same", "MOVE argument_versions": "the same", "MOVE history": "the same",
+	"SISMEMBER arity": "XX, of Valkey 9.2", "SISMEMBER arguments": "the same", "SISMEMBER argument_versions": "the same", "SISMEMBER history": "the same",
+	"EXEC arity": "conditions, of Valkey 9.2", "EXEC arguments": "the same", "EXEC argument_versions": "the same", "EXEC history": "the same",
+	"EXEC key_specs": "the same", "EXEC movablekeys": "the same", "EXEC flags": "the same",
+
 	"CLIENT|LIST arguments":            "the filters of Valkey 9",
 	"CLIENT|KILL arguments":            "MAXAGE, of 7.4, and the filters of Valkey 9; 7.2 calls each of the filters optional, though one must be there",
 	"BGSAVE arguments":                 "CANCEL, of Valkey 8.1",
@@ -430,6 +435,9 @@ var ours = map[string]string{
 	"XACKDEL":     "Redis 8.2 and Valkey 9.2 have it",
 	"SCRIPT|SHOW": "Valkey 8.0 has it",
 	"CLIENT|CAPA": "Valkey 8.0 has it",
+
+	"BLESS": of812, "BLESS|SET": of812, "BLESS|CLEAR": of812, "BLESS|GET": of812, "BLESS|SCAN": of812, "BLESS|CHECK": cluster,
+	"BITRANGEINTARRAY": of812,
 
 	"HEXPIRE": timed, "HPEXPIRE": timed, "HEXPIREAT": timed, "HPEXPIREAT": timed, "HTTL": timed, "HPTTL": timed,
 	"HEXPIRETIME": timed, "HPEXPIRETIME": timed, "HPERSIST": timed, "HGETEX": timed, "HGETDEL": timed, "HSETEX": timed,

@@ -29,7 +29,7 @@ func Commands() []command.Command {
 			Args:  "[condition@9.2.0=IFEQ (ifeq=key value)|IFNE (ifne=key value)|NX nonexisting-key:key|XX existing-key:key]...",
 			Keys:  []command.KeySpec{command.Unknown(command.RO|command.ReadsValue, conditionKeys)},
 			Dist:  dist.Spec{Place: dist.Transaction, Hook: dist.Exec, Traits: dist.Session},
-			Flags: any | command.SkipSlowlog | command.InMulti | command.Queued | command.Watched,
+			Flags: any | command.SkipSlowlog | command.InMulti | command.Queued | command.Watched | command.NoMandatoryKeys,
 			Doc: command.Doc{Summary: "Runs the queued commands atomically, unless a watched key has changed or a condition fails.",
 				Complexity: "That of the commands queued", History: []string{"9.2.0: IFEQ, IFNE, NX and XX, in Valkey"}},
 		},
