@@ -37,7 +37,7 @@ func (r *rig) resumeDrop(request string, done *deletion) string {
 			defer func() { c.host.Host = host }()
 			c.host.Host = preparedHost{host, done}
 			return c.dropIndex()
-		}, nil)
+		}, nil, nil)
 	}
 	table, err := command.New(nil, commands)
 	require.NoError(r.t, err)

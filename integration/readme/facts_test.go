@@ -324,9 +324,9 @@ var differences = map[string]string{
 	"SENTINEL|FAILOVER arity": "COORDINATED, of Valkey 9", "SENTINEL|FAILOVER arguments": "the same",
 	"CLUSTER|REPLICATE arity": "NO ONE, of Valkey 9", "CLUSTER|REPLICATE arguments": "the same", "CLUSTER|SETSLOT arguments": "TIMEOUT, of Valkey 8",
 
-	"MOVE arity": "REPLACE, of Valkey 9.2", "MOVE arguments": "the same", "MOVE argument_versions": "the same", "MOVE history": "the same",
-	"SISMEMBER arity": "XX, of Valkey 9.2", "SISMEMBER arguments": "the same", "SISMEMBER argument_versions": "the same", "SISMEMBER history": "the same",
-	"EXEC arity": "conditions, of Valkey 9.2", "EXEC arguments": "the same", "EXEC argument_versions": "the same", "EXEC history": "the same",
+	"MOVE arity": "REPLACE, of Valkey 9.2", "MOVE arguments": "the same", "MOVE argument_versions": "the same",
+	"SISMEMBER arity": "XX, of Valkey 9.2", "SISMEMBER arguments": "the same", "SISMEMBER argument_versions": "the same",
+	"EXEC arity": "conditions, of Valkey 9.2", "EXEC arguments": "the same", "EXEC argument_versions": "the same",
 	"EXEC key_specs": "the same", "EXEC movablekeys": "the same", "EXEC flags": "the same",
 
 	"CLIENT|LIST arguments":            "the filters of Valkey 9",
