@@ -237,13 +237,14 @@ func TestLabelQueryOfASoleShardShowsOnlyCommittedWrites(t *testing.T) {
 	})
 }
 
-// A node answers for its own slots without FT._SHARD, unless the dispatcher must make the query wait.
+// On the general path, a node answers for its own slots without FT._SHARD, unless the dispatcher must make the query wait.
 func TestOwnPartOfAQueryWaitsForATransaction(t *testing.T) {
 	c := newCluster(t, 3, 1)
 	entry := c.shards[0].primary
-	entry.MustRetry("TS.QUERYINDEX", "a=b")
+	filter := "a=" + strings.Repeat("b", 20<<10) // too long for a scatter
+	entry.MustRetry("TS.QUERYINDEX", filter)
 	entry.Must("CONFIG", "RESETSTAT")
-	entry.Must("TS.QUERYINDEX", "a=b")
+	entry.Must("TS.QUERYINDEX", filter)
 	require.Empty(t, entry.Info("cmdstat_ft._shard"))
 
 	write := sync.OnceFunc(func() {
@@ -251,6 +252,6 @@ func TestOwnPartOfAQueryWaitsForATransaction(t *testing.T) {
 	})
 	c.requireWait(c.shards[1].replicas[0], func() bool { // the transaction holds the entry node's slot while it waits
 		write()
-		return entry.Do("TS.QUERYINDEX", "a=b") == "[]" && entry.Info("cmdstat_ft._shard") != ""
+		return entry.Do("TS.QUERYINDEX", filter) == "[]" && entry.Info("cmdstat_ft._shard") != ""
 	})
 }

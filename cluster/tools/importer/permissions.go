@@ -32,6 +32,7 @@ var sourceRules = []ruleGroup{
 	{readRule + " +scan +exists +dump +pexpiretime +memory|usage +role +multi +exec", "Without `--no-verify`",
 		func(o *ImportOptions, _ *sourceShard) bool { return !o.NoVerify },
 		"the import will stop if it has to copy a key again, or if you request a verification"},
+	{"+bless|get", "Without `--no-verify`, if the source has blessed keys", func(*ImportOptions, *sourceShard) bool { return false }, ""},
 	{"+select", "Without `--no-verify`, if the source has keys outside database 0",
 		func(o *ImportOptions, s *sourceShard) bool { return !o.NoVerify && len(s.databases) > 1 },
 		"the import will stop if it has to read a key outside database 0"},
