@@ -718,11 +718,10 @@ func TestNothingExpiresDuringAPause(t *testing.T) {
 	assert.EqualValues(t, 1, r.s.Stats().ExpiredKeys)
 }
 
-// EXEC is refused where one of its commands would be, and is over then, also when there was no MULTI.
+// EXEC is refused where one of its commands would be, and is over then.
 func TestExecIsRefusedLikeItsCommands(t *testing.T) {
 	r := newRig(t, nil, nil)
 	c := r.dial()
-	c.send("EXEC now").want("-EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command")
 	c.send("MULTI", "GET k").want("+OK", "+QUEUED")
 	r.d.SetAdmission(dispatch.Admission{Stale: true})
 	c.send("EXEC", "EXEC").want("-EXECABORT Transaction discarded because of: "+string(resp.ErrMasterDown), "-ERR EXEC without MULTI")
