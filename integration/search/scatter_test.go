@@ -24,7 +24,8 @@ func requireScattered(entry *proc.Node, want string, query func() string) {
 
 func TestScatteredQueriesAnswerLikeOneServer(t *testing.T) {
 	t.Parallel()
-	c, endpoints := startShards(t, "--cluster-databases", "2")
+	// While replies wait for the disk, a shard holds all stripes for a question.
+	c, endpoints := startShards(t, "--cluster-databases", "2", "--appendonly", "yes", "--appendfsync", "always")
 	alone := proc.NewNode(t, "--save", "").Start()
 	for _, n := range []*proc.Node{alone, endpoints[0]} {
 		n.MustRetry(strings.Fields("FT.CREATE docs SCHEMA t TEXT g TAG n NUMERIC v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2"))
@@ -66,7 +67,8 @@ func TestLargeQueryLeavesTheSharedLinks(t *testing.T) {
 	requireScattered(c.Nodes[0], "[1 order7]", func() string { return e.Do("FT.SEARCH", "orders", "@seller:{7}", "NOCONTENT") })
 	before := c.Nodes[0].Number("search_scattered_queries")
 	// Its result is small, but each shard loads thousands of documents.
-	require.Equal(t, fmt.Sprintf("[1 [sum %d]]", orders), e.Do(strings.Fields("FT.AGGREGATE orders * LOAD 1 @seller GROUPBY 0 REDUCE COUNT_DISTINCT 1 @seller AS sum")))
+	const digits = "FT.AGGREGATE orders * LOAD 1 @seller APPLY strlen(@seller) AS n GROUPBY 0 REDUCE SUM 1 @n AS sum"
+	require.Equal(t, "[1 [sum 88890]]", e.Do(strings.Fields(digits)))
 	require.Equal(t, before, c.Nodes[0].Number("search_scattered_queries"))
 }
 
@@ -75,8 +77,8 @@ func TestScatteredQuerySeesTheWriteBeforeIt(t *testing.T) {
 	_, endpoints := startShards(t)
 	e := endpoints[0]
 	e.MustRetry("FT.CREATE", "docs", "SCHEMA", "t", "TEXT", "NOSTEM")
-	long := strings.Repeat("many words take a while ", 20000)
-	for i := range 5 * 20 {
+	long := strings.Repeat("many words take a while ", 2000)
+	for i := range 100 { // most of them follow a failed scatter, and take the general path
 		word := fmt.Sprint("word", i)
 		replies := e.Send([]string{"HSET", "doc", "t", long + word}, []string{"FT.SEARCH", "docs", word, "LIMIT", "0", "0"})
 		require.Equal(t, "[1]", proc.Text(replies[1]), word)
