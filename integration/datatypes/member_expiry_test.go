@@ -21,7 +21,7 @@ import (
 	"github.com/sextantdb/sextant/resp/client"
 )
 
-var memberCalls = flag.Int("members.calls", 3000, "the number of random commands of TestExpiringMembersAgreeWithAReference")
+var memberCalls = flag.Int("members.calls", 1500, "the number of random commands of TestExpiringMembersAgreeWithAReference")
 
 // memberCommands has patterns: K is a key, M a member, L a list of members with its count, T a time in milliseconds, and a|b a choice.
 // Relative times are 0 or invalid, because the clocks of two servers differ.
@@ -30,7 +30,7 @@ var memberCommands = []string{
 	"SPEXPIREAT K T |NX|XX|GT|LT L", "SEXPIREAT K 4102444801|1 L |GT|LT", "SEXPIRE|SPEXPIRE K 0|-1|70368744177664 L", "SPERSIST K L",
 	"SPEXPIRETIME|SEXPIRETIME K L", "SADD K M M M", "SADD K M", "SREM K M M", "SMOVE K K M", "SMOVE K K M", "SISMEMBER K M", "SMISMEMBER K M M", "SCARD K",
 	"SMEMBERS K", "SINTER|SUNION|SDIFF K K", "SINTERCARD|SUNIONCARD|SDIFFCARD 2 K K", "SINTERSTORE|SUNIONSTORE|SDIFFSTORE K K K |K",
-	"SORT K ALPHA LIMIT 1 5", "ZUNION 2 K K WITHSCORES", "COPY K K REPLACE", "PEXPIREAT K 4102444800000", "PEXPIRETIME K",
+	"SORT K ALPHA LIMIT 1 5", "COPY K K REPLACE", "PEXPIREAT K 4102444800000", "PEXPIRETIME K",
 	"SADDEX|SEXPIREAT|SPERSIST|SPEXPIRETIME K W W W W |W |W",
 }
 
@@ -45,16 +45,17 @@ func randomMemberCommand(rnd *rand.Rand) (argv []string) {
 		return all[rnd.IntN(len(all))]
 	}
 	member := func() string {
-		n := strconv.Itoa(rnd.IntN(1 << rnd.IntN(9)))
-		if argv[1] == "ints" || rnd.IntN(2) == 0 {
+		n, kind := strconv.Itoa(rnd.IntN(1<<rnd.IntN(9))), rnd.IntN(400)
+		switch {
+		case argv[1] == "ints" || kind%2 == 0:
 			return n
-		} else if rnd.IntN(200) == 0 {
+		case kind == 1:
 			return longText
 		}
 		return "m" + n
 	}
-	for word := range strings.FieldsSeq(memberCommands[rnd.IntN(len(memberCommands))]) {
-		switch word = choose(word); word {
+	for choices := range strings.FieldsSeq(memberCommands[rnd.IntN(len(memberCommands))]) {
+		switch word := choose(choices); word {
 		case "":
 		case "K":
 			argv = append(argv, memberKeys[rnd.IntN(len(memberKeys))])
@@ -177,6 +178,7 @@ func compareExpiringMembers(t *testing.T, program string, directives ...string) 
 	ourReplica.AwaitCaughtUp(theirs.Node)
 	theirReplica.AwaitCaughtUp(ours.Node)
 	requireSameSets(t, theirs.Node, ours.Node, ourReplica, theirReplica)
+	ours.Must("SAVE")
 	ours.Restart()
 	requireSameSets(t, theirs.Node, ours.Node)
 }

@@ -541,12 +541,15 @@ func (e *HashEdit) RemoveDue(now int64, limit int, fn func(field []byte)) (n int
 		return 0, false
 	}
 	var digits [20]byte
-	for i := e.p.First(); i != e.p.End() && expired(e.timeAt(i), now); i = e.p.Next(e.timePlace(i)) {
-		if more = n == limit; more {
+	for i := e.p.First(); i != e.p.End(); n++ {
+		ti := e.timePlace(i)
+		due := expired(e.p.Get(ti).Int, now)
+		if !due || n == limit {
+			more = due
 			break
 		}
 		fn(e.p.Get(i).Bytes(digits[:]))
-		n++
+		i = e.p.Next(ti)
 	}
 	e.p = e.p.Delete(e.p.First(), n*e.stride())
 	return n, more
@@ -594,8 +597,15 @@ func NextFieldExpiry(typ Type, enc Encoding, payload []byte, o Object) int64 {
 	if o != nil {
 		return cmp.Or(o.(*table).firstTime(), Never)
 	}
-	h := HashView{p: payload, timed: true, bare: typ == Set}
-	return h.nextExpiry()
+	p := listpack.Pack(payload)
+	if p.First() == p.End() {
+		return Never
+	}
+	at := p.Next(p.First())
+	if typ == Hash {
+		at = p.Next(at)
+	}
+	return cmp.Or(p.Get(at).Int, Never)
 }
 
 // CheckListpackEx reports whether a listpack from outside is a hash or set with times: fields, values (in a hash)
