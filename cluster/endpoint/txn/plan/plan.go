@@ -54,6 +54,8 @@ type Request struct {
 	Login    forwarding.Login
 	Proto    int
 	Groups   *slot.Groups
+	// Conditional is the EXEC of a transaction if it has conditions, and otherwise nil.
+	Conditional *Command
 	// Level is the cluster's feature level. 0 stands for feature.Latest.
 	Level feature.Level
 	// Scripts are the scripts of its EVALSHA commands, as far as the entry node knows them.
