@@ -60,7 +60,8 @@ var additional = map[bool]string{
 		json.debug|length json.debug|memory json.peekmset keygroup keygroup|help keygroup|list lmovem script|show sdiffcard sharedstate
 		sharedstate|help sunioncard tdigest.loadchunk topk.loadchunk vloadchunk xpeekgroup ts.add ts.alter ts.create ts.createrule ts.decrby ts.del
 		ts.deleterule ts.get ts.incrby ts.info ts.loadchunk ts.madd ts.mget ts.mrange ts.mrevrange ts.queryindex ts.range ts.revrange
-		timeseries.refreshcluster bitrangeintarray bless bless|check bless|get bless|scan bzmove zmove zmovemember`,
+		timeseries.refreshcluster bitrangeintarray bless bless|check bless|get bless|scan bzmove zmove zmovemember
+		bitconvert bitroarop saddex sexpire sexpireat sexpiretime spersist spexpire spexpireat spexpiretime spttl sttl`,
 }
 
 // recordedTraits returns the flags and @categories of Redis's commands by name.
