@@ -160,7 +160,8 @@ func (t *Txn) lockSkipped(first, end int, only *slot.Set) (busy int, ok bool) {
 	for sl := first; sl < end; sl++ {
 		if only != nil {
 			next, found := only.Next(sl)
-			if sl = int(next); !found || sl >= end {
+			sl = int(next)
+			if !found || sl >= end {
 				break
 			}
 		}

@@ -74,7 +74,8 @@ func New(conn net.Conn) *Conn {
 // rawCall reads or writes p, which is not empty.
 func rawCall(call, fd uintptr, p []byte, flags uintptr) (n int, errno syscall.Errno) {
 	for {
-		if n, errno = rawCallOnce(call, fd, p, flags); errno != syscall.EINTR {
+		n, errno = rawCallOnce(call, fd, p, flags)
+		if errno != syscall.EINTR {
 			return n, errno
 		}
 	}
