@@ -27,6 +27,11 @@ func TestKeyGroups(t *testing.T) {
 	t.Logf("%d seeds: %d regroupings, %d moves, %d handoffs, %d elections", n, total.regroupings, total.movedKeys, total.Handoffs, total.Elections)
 	needManySeeds(t)
 	require.Greater(t, total.regroupings, uint64(n))
+	// Only some seeds move the key, and any change of the protocol alters which.
+	const spareSeeds = 20
+	for i := 0; total.movedKeys == 0 && i < spareSeeds; i++ {
+		total.add(new(checkPlan(t, keyGroupsPlan(*simSeed+uint64(n+i), 0), runFaults)))
+	}
 	require.Positive(t, total.movedKeys)
 }
 
