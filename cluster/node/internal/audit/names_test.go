@@ -26,7 +26,7 @@ func sampleName(cmd *command.Command, arg command.Arg) string {
 		return "maxmemory"
 	case is("index alias master-name primary-name nodename"):
 		return "sample-" + arg.Name
-	case is("username") && cmd.Flags&command.NoAuth == 0 && !cmd.HasKeys(): // a login has its own record, and MIGRATE's user is another server's
+	case is("username") && cmd.Flags&command.NoAuth == 0 && !strings.Contains(cmd.Name, "MIGRATE"): // a login has its own record, and a migration's user is another server's
 		return "sample-user"
 	case is("node-id node importing migrating sender-id receiver-id"):
 		return strings.Repeat("a", 40)
