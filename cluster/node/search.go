@@ -52,6 +52,10 @@ func newSearch(n *node) *search.Service {
 				n.slowlog.Add(time.Now().Unix(), took.Microseconds(), argv, client, "")
 			}
 		},
+		Defaults: func() search.Defaults {
+			v := n.cfg.Now()
+			return search.Defaults{Dialect: v.SearchDialect, Timeout: time.Duration(min(v.SearchTimeout, math.MaxInt32)) * time.Millisecond}
+		},
 		Skipped: func(err error) { n.log.Warn("Search definitions are skipped: {error}", zap.Error(err)) },
 		GraphDir: func() (string, bool) {
 			v := n.cfg.Now()

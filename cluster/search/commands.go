@@ -5,6 +5,7 @@ import (
 
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
+	"github.com/sextantdb/sextant/store/feature"
 )
 
 const shardCommand, unlinkCommand = "FT._SHARD", "FT._UNLINK"
@@ -19,6 +20,7 @@ func Commands(s *Service) (all []command.Command) {
 		matches     = "O(N) for N matching documents"
 		documents   = "O(N) for N documents"
 		definitions = "O(N) for N indexes"
+		words       = "O(N) for N stored words"
 		scans       = "O(N) for N keys, in the background"
 	)
 	module := &command.Module{Name: "search", Version: 80000}
@@ -37,6 +39,13 @@ func Commands(s *Service) (all []command.Command) {
 		{"FT.ALIASADD FT._ALIASADDIFNX", 3, grow, 0, (*call).define, "alias index", "OK", definitions, "Adds an alias of an index."},
 		{"FT.ALIASUPDATE", 3, grow, 0, (*call).define, "alias index", "OK", definitions, "Adds an alias, or moves it to another index."},
 		{"FT.ALIASDEL FT._ALIASDELIFX", 2, write, 0, (*call).define, "alias", "OK", definitions, "Deletes an alias."},
+		{"FT.SYNUPDATE", -4, grow, 0, (*call).define, "index group [SKIPINITIALSCAN] word...", "OK", words, "Adds words to a group of synonyms."},
+		{"FT.SYNDUMP", 2, read, 0, (*call).dumpSynonyms, "index", "{bulk: [bulk...]}", words, "Returns the words that have synonyms, with their groups."},
+		{"FT.DICTADD", -3, grow, 0, (*call).defineWords, "dictionary word...", "int", words, "Adds words to a dictionary of FT.SPELLCHECK."},
+		{"FT.DICTDEL", -3, write, 0, (*call).defineWords, "dictionary word...", "int", words, "Deletes words from a dictionary."},
+		{"FT.DICTDUMP", 2, read, 0, (*call).dumpDictionary, "dictionary", "<bulk>", words, "Returns the words of a dictionary."},
+		{"FT.SPELLCHECK", -3, read, 0, (*call).spellcheck, "index query [option...]", "any", "O(N) for N similar words", "Suggests corrections for the words of a query that no document has."},
+		{"FT.EXPLAIN", -3, read, 0, (*call).explain, "index query [option...]", "bulk", "O(N) for N terms", "Shows how a query is parsed."},
 		{"FT.SEARCH", -3, read, 0, (*call).search, "index query [option...]", "any", matches, "Returns the documents that match a query."},
 		{"FT.AGGREGATE", -3, read, 0, (*call).aggregate, "index query [step...]", "any", matches, "Groups, sorts and transforms the matches of a query."},
 		{"FT.HYBRID", -7, read, 0, (*call).hybrid, "index SEARCH query VSIM field vector [option...]", "any", matches, "Combines a text search and a vector search into one ranking."},
@@ -54,6 +63,7 @@ func Commands(s *Service) (all []command.Command) {
 		for i, name := range strings.Fields(e.names) {
 			var inline inlineAttempt
 			var plan scatterPlan
+			var level feature.Level
 			switch name {
 			case shardCommand:
 				inline = (*call).shardInline
@@ -61,12 +71,14 @@ func Commands(s *Service) (all []command.Command) {
 				plan = planSearch(false)
 			case "FT.AGGREGATE":
 				plan = planSearch(true)
+			case "FT.SYNUPDATE", "FT.DICTADD", "FT.SPELLCHECK":
+				level = feature.Release012
 			}
 			c := command.Command{
 				Name: name, Since: "8.0.0", Group: command.Search, Module: module, Arity: e.arity, Flags: e.flags | command.WholeDB, ACL: command.CatSearch | e.acl,
 				Args: e.args, Reply: e.reply, Run: s.handler(e.run, inline, plan), Dist: dist.Spec{Place: dist.Entry},
-				Audit: auditOf(e.args),
-				Doc:   command.Doc{Summary: e.summary, Complexity: e.complexity, SysCmd: i > 0 || name == shardCommand},
+				Audit: auditOf(e.args), Level: level,
+				Doc: command.Doc{Summary: e.summary, Complexity: e.complexity, SysCmd: i > 0 || name == shardCommand},
 			}
 			if i > 0 {
 				c.Doc.Summary += " Succeeds if that is already done."
@@ -100,11 +112,11 @@ func (s *Service) coordinate(c *command.Command) {
 	}
 }
 
-// auditOf makes the audit log show the indexes and aliases in a grammar, and its keywords.
+// auditOf makes the audit log show the indexes, aliases and dictionaries in a grammar, and its keywords.
 func auditOf(args string) (audit command.Audit) {
 	for arg := range strings.FieldsSeq(args) {
 		object := command.AuditKeywords
-		if arg == "index" || arg == "alias" {
+		if arg == "index" || arg == "alias" || arg == "dictionary" {
 			object = command.AuditNames
 		}
 		audit.Objects = append(audit.Objects, object)

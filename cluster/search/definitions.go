@@ -1,6 +1,7 @@
 package search
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/shard/metadata"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
+	"github.com/sextantdb/sextant/store/feature"
 )
 
 // A standalone server journals the changes of its catalog as metadata records, which Redis and earlier releases ignore. A cluster
@@ -17,7 +19,7 @@ import (
 
 // Snapshot implements metadata.Section.
 func (s *Service) Snapshot() []byte {
-	if c := s.catalog(); c.Len() > 0 {
+	if c := s.catalog(); !c.Empty() {
 		return c.Encode()
 	}
 	return nil
@@ -54,8 +56,8 @@ func (s *Service) skipReplayed(name string, args [][]byte) {
 	}
 }
 
-// LoadedIndexes counts the indexes in the data that a cluster node has loaded.
-func (s *Service) LoadedIndexes() int { return s.loaded.Load().Len() }
+// Loaded returns the definitions in the data that a cluster node has loaded.
+func (s *Service) Loaded() catalog.Catalog { return *s.loaded.Load() }
 
 // Clear implements metadata.Section. It also follows a flush of this node's database 0.
 func (s *Service) Clear() {
@@ -75,7 +77,7 @@ func (s *Service) Accepted(state shared.State) error {
 
 // DropAll follows a flush of the whole cluster.
 func (s *Service) DropAll(ctx context.Context) error {
-	if s.catalog().Len() == 0 {
+	if s.catalog().Empty() {
 		return nil
 	}
 	failure, refusal := s.cluster.Change(ctx, func(d *shared.Draft) []byte { d.Release(shared.Search, shared.SearchEntry); return nil })
@@ -111,20 +113,37 @@ func (c *call) edit(old catalog.Catalog) (next catalog.Catalog, changed bool, er
 			return old, false, denied
 		}
 	}
-	return next, len(affected) > 0, err
+	return next, len(affected) > 0 || !old.SameDictionaries(next), err
 }
 
 // define serves the commands that change the catalog.
 func (c *call) define() error {
+	return c.change(func(w *resp.Writer, _, _ catalog.Catalog) { w.OK() })
+}
+
+// defineWords serves FT.DICTADD and FT.DICTDEL, which reply with the number of words that they have changed.
+func (c *call) defineWords() error {
+	return c.change(func(w *resp.Writer, old, next catalog.Catalog) {
+		name := string(c.args[0])
+		grown := next.Dictionary(name).Len() - old.Dictionary(name).Len()
+		w.Int(int64(max(grown, -grown)))
+	})
+}
+
+// changeReply writes the reply of a change that has succeeded.
+type changeReply func(w *resp.Writer, old, next catalog.Catalog)
+
+func (c *call) change(reply changeReply) error {
 	if c.s.cluster != nil {
-		return c.defineShared()
+		return c.changeShared(reply)
 	}
-	next, changed, err := c.edit(c.s.catalog())
+	old := c.s.catalog()
+	next, changed, err := c.edit(old)
 	if err != nil && c.replayed { // the keys are unaffected, and a full sync would skip the definition too
 		c.s.deps.Skipped(fmt.Errorf("%s %.64q: %w", c.cmd.Name, c.args[0], err))
 		err = nil
 	}
-	c.out.OK()
+	reply(c.out, old, next)
 	if changed {
 		c.s.indexer.install(next)
 		c.txn.CountChange()
@@ -133,28 +152,38 @@ func (c *call) define() error {
 	return err
 }
 
-func (c *call) defineShared() error {
-	failure, refusal := c.s.cluster.Change(c.ctx, func(d *shared.Draft) []byte {
+// successMark precedes the reply that an edit of the shared state returns. Any other result is the text of an error.
+const successMark = "\x00"
+
+const errWordsTooEarly resp.Error = "ERR Synonyms and dictionaries need a release after " + feature.OldestPeer + " on every node"
+
+func (c *call) changeShared(reply changeReply) error {
+	result, refusal := c.s.cluster.Change(c.ctx, func(d *shared.Draft) []byte {
 		e, _ := d.Get(shared.Search, shared.SearchEntry)
 		old, err := catalog.Decode([]byte(e.Value))
 		if err != nil { // writing it back would drop the definitions of a later release
 			return []byte(resp.Errorf("ERR %v", err))
 		}
-		switch next, changed, err := c.edit(old); {
+		next, changed, err := c.edit(old)
+		switch {
 		case err != nil:
 			return []byte(err.Error())
-		case next.Len() == 0:
+		case next.HasWords() && !old.HasWords() && !c.s.cluster.View().Supports(feature.Release012):
+			return []byte(errWordsTooEarly)
+		case next.Empty():
 			d.Release(shared.Search, shared.SearchEntry)
 		case changed:
 			d.Set(shared.Search, shared.SearchEntry, string(next.Encode()))
 		}
-		return nil
+		w := resp.NewWriter([]byte(successMark), 2) // the replies are the same in both protocols
+		reply(w, old, next)
+		return w.Bytes()
 	})
-	refusal = cmp.Or(refusal, resp.Error(failure))
-	if refusal != "" {
-		return refusal
+	result, succeeded := bytes.CutPrefix(result, []byte(successMark))
+	if !succeeded {
+		return cmp.Or(refusal, resp.Error(result))
 	}
-	c.out.OK()
+	c.out.Raw(result)
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/search/catalog"
@@ -18,7 +19,7 @@ func (c *call) hybrid() error {
 	if err != nil {
 		return err
 	}
-	defer c.limit(h.Timeout())()
+	defer c.limit(cmp.Or(h.Timeout(), c.s.deps.Defaults().Timeout))()
 	return c.withMemory(c.s.queries, func() error {
 		answer, err := c.gatherHybrid(def, h)
 		if err != nil {
@@ -33,7 +34,11 @@ func (c *call) hybrid() error {
 
 func (c *call) gatherHybrid(def *catalog.Index, h *ft.Hybrid) (*ft.Answer, error) {
 	ask := func(s *ft.Search, kept int64) (*ft.Answer, error) {
-		return c.gatherAnswer(def, question{Op: opRun, Aggregate: true, args: s.Args, request: s.Request}, kept)
+		q := question{Op: opRun, Aggregate: true, args: s.Args, request: s.Request}
+		if err := q.addSynonyms(def); err != nil {
+			return nil, err
+		}
+		return c.gatherAnswer(def, q, kept)
 	}
 	text, err := ask(&h.Text, 0)
 	if err != nil {

@@ -108,7 +108,7 @@ func (n *indexer) install(c catalog.Catalog) {
 
 func (n *indexer) replaceLocked(c catalog.Catalog, empty bool) {
 	old, next := n.current.Load(), &indexSet{catalog: c, byDigest: map[string]*index{}}
-	if len(old.all)+c.Len() == 0 {
+	if old.catalog.Empty() && c.Empty() {
 		return
 	}
 	for _, def := range c.Indexes() {

@@ -50,6 +50,7 @@ func newRigOf(t *testing.T, options store.Options) *rig {
 	r.Service = New(Deps{
 		Store: keys, Spawn: running.Go, OutOfMemory: r.full.Load, Partial: func() bool { return false }, Writes: func() Writes { return r.disp },
 		WorkingRoom: func() int64 { return r.working.Load() - r.QueryBytes() },
+		Defaults:    func() Defaults { return Defaults{} },
 		DataRoom:    r.dataRoom.Load, Evicts: r.evicts.Load,
 		Loading: func() bool { return false }, MaxMemory: r.limit.Load, Commit: func(context.Context) error { return nil },
 		Room: func() int64 { return r.limit.Load() - r.Bytes() }, Eviction: func() store.EvictionScope { return store.EvictionScope{Policy: r.policy} },

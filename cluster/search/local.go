@@ -35,6 +35,7 @@ const (
 	opInfo   operation = "info"
 	opTags   operation = "tags"
 	opKeys   operation = "keys"
+	opSpell  operation = "spell"
 	opCursor operation = "cursor"
 	opSeries operation = "series" // a label query, whose args begin with its name
 )
@@ -57,10 +58,11 @@ type question struct {
 	DB        int        `json:"db,omitempty"`     // of opSeries
 	Fold      bool       `json:"fold,omitempty"`   // see timeseries.Scope.Fold
 
-	args       [][]byte    // of the client's command
-	request    *ft.Request // parsed from args, or nil
-	caller     *caller     // Client as this node's user, if that user lacks some permission
-	cannotWait bool        // it runs on an event loop
+	args       [][]byte     // of the client's command
+	request    *ft.Request  // parsed from args, or nil
+	spelling   *ft.Spelling // likewise, for opSpell
+	caller     *caller      // Client as this node's user, if that user lacks some permission
+	cannotWait bool         // it runs on an event loop
 }
 
 // part is one node's answer for some slots.
@@ -170,7 +172,7 @@ func (c *call) answer(q *question, sc ft.Scope, p *part) error {
 	}
 	if x != latest { // the request must be parsed with the predecessor's definition
 		q = new(*q)
-		q.request = nil
+		q.request, q.spelling = nil, nil
 	}
 	if q.Op == opInfo { // before the count, so that a complete index never reports an earlier one
 		progress := c.s.indexer.progress(latest)
@@ -217,6 +219,8 @@ func (c *call) evaluate(x *index, q *question, sc ft.Scope, p *part) (err error)
 		if stats, err = x.Stats(q.request, sc); err == nil {
 			p.encoded = stats.Encode()
 		}
+	case q.Op == opSpell:
+		p.encoded, err = spell(x, q, sc)
 	case q.Op == opInfo:
 		p.Info.Add(x.Info(sc))
 	case q.Op == opTags && len(q.args) == 2:

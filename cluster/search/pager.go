@@ -1,7 +1,6 @@
 package search
 
 import (
-	"bytes"
 	"errors"
 
 	"github.com/sextantdb/sextant/cluster/search/catalog"
@@ -54,10 +53,7 @@ func (c *call) openStream(def *catalog.Index, q question) (err error) {
 			return err
 		}
 	}
-	q.args, q.Client = make([][]byte, len(c.args)), c.client()
-	for i, arg := range c.args {
-		q.args[i] = bytes.Clone(arg)
-	}
+	q.args, q.Client = cloneWords(q.args), c.client()
 	p := &pager{stream: ft.NewStream(q.request), def: def, question: q, maxRows: firstWindowRows}
 	k := c.newCursor(def, q.request, p.stream.Answer)
 	k.pager = p

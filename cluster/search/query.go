@@ -16,7 +16,7 @@ func (c *call) aggregate() error { return c.query(question{Op: opRun, args: c.ar
 func (c *call) query(q question) error {
 	def, err := c.find(c.args[0], "")
 	if err == nil {
-		err = q.parse(def.Definition)
+		err = c.prepare(def, &q)
 	}
 	if err != nil {
 		return err
@@ -89,11 +89,15 @@ func (c *call) gatherStats(def *catalog.Index, q question) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return sumStats(parts)
+	sum, err := sumStats(parts)
+	if err != nil {
+		return nil, err
+	}
+	return sum.Encode(), nil
 }
 
-func sumStats(parts []*part) ([]byte, error) {
-	var sum ft.Stats
+func sumStats(parts []*part) (*ft.Stats, error) {
+	sum := new(ft.Stats)
 	for _, p := range parts {
 		stats, err := ft.DecodeStats(p.encoded)
 		if err != nil {
@@ -101,7 +105,7 @@ func sumStats(parts []*part) ([]byte, error) {
 		}
 		sum.Add(stats)
 	}
-	return sum.Encode(), nil
+	return sum, nil
 }
 
 // gatherWithMemory is gather for a command that has no TIMEOUT and merges no rows.

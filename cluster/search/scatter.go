@@ -160,7 +160,7 @@ func planSearch(aggregate bool) scatterPlan {
 			return false
 		}
 		*q = question{Op: opRun, Digest: def.Digest, Aggregate: aggregate, args: s.args}
-		if q.parse(def.Definition) != nil || q.request.Cursor {
+		if s.prepare(def, q) != nil || q.request.Cursor {
 			return false
 		}
 		if q.request.NeedsStats() && len(s.coverage.primaries) > 1 {
@@ -176,7 +176,7 @@ func (s *scatter) mergeSearch(parts []*part) bool {
 	if q.Op == opStats {
 		stats, err := sumStats(parts)
 		if err == nil {
-			q.Op, q.Stats = opRun, stats
+			q.Op, q.Stats = opRun, stats.Encode()
 			s.ask()
 		}
 		return err == nil

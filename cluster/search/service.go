@@ -54,6 +54,8 @@ type Deps struct {
 	Commit func(context.Context) error
 	// Finished reports the duration of a command that ran in the background.
 	Finished func(argv [][]byte, client string, took time.Duration)
+	// Defaults returns the current settings.
+	Defaults func() Defaults
 	// Skipped reports the definitions of a data file that cannot be used.
 	Skipped func(error)
 	// GraphDir returns the directory of the graph cache, and whether a restart would load keys. GraphFailed reports an error of the cache.
@@ -143,6 +145,7 @@ func (s *Service) building() (n int64) {
 // Register adds the INFO fields.
 func (s *Service) Register(section *stat.Section) {
 	section.Int("search_number_of_indexes", "search indexes", stat.Gauge, func() int64 { return int64(s.catalog().Len()) })
+	section.Int("search_number_of_dictionaries", "dictionaries of FT.SPELLCHECK", stat.Gauge, func() int64 { return int64(s.catalog().Dictionaries()) })
 	section.Int("search_indexes_building", "indexes that this node has not finished building", stat.Gauge, s.building)
 	section.Int("search_used_memory_indexes", "bytes of this node's indexes, and those reserved for their builds", stat.Gauge, s.indexer.memory.indexes.Load)
 	section.Int("search_queue_bytes", "bytes of documents that wait to be indexed", stat.Gauge, s.indexer.memory.queued.Load)

@@ -16,17 +16,19 @@ import (
 // deliberate lists every difference from Redis 8.8. "+" marks a flag or category that only Sextant has, and "-" one that it lacks.
 var deliberate = []struct{ difference, reason, commands string }{
 	{"+@dangerous", "It deletes the documents of an index, as FT.DROP does.", "ft._dropifx"},
+	{"-readonly", "It is a container, as CONFIG is, and SET changes the server.", "ft.config"},
 	{"+@write", "Every command with the flag write is in @write, so that -@write denies it. Redis derives no category for modules.",
 		`ft._aliasaddifnx ft._aliasdelifx ft._alterifnx ft._createifnx ft.aliasadd ft.aliasdel ft.aliasupdate ft.alter ft.create
-		vadd vrem vsetattr`},
+		ft.dictadd ft.dictdel ft.synupdate vadd vrem vsetattr`},
 	{"+@read", "Every command with the flag readonly is in @read.",
-		"ft._list ft.info vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vsim"},
+		"ft._list ft.info ft.spellcheck vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vsim"},
 	{"+@fast", "Every command with the flag fast is in @fast.",
 		`bf.debug bf.exists bf.mexists bf.scandump cf.count cf.del cf.exists cf.mexists cf.scandump
 		vcard vdim vemb vgetattr vinfo vlinks vsetattr`},
 	{"+@slow", "Every command without the flag fast is in @slow.",
 		`bf.add bf.insert bf.loadchunk bf.madd cf.add cf.addnx cf.compact cf.insert cf.insertnx cf.loadchunk cms.incrby cms.merge cms.query
 		ft._aliasaddifnx ft._aliasdelifx ft._alterifnx ft._createifnx ft._dropifx ft.aggregate ft.aliasadd ft.aliasdel ft.aliasupdate
+		ft.config ft.dictadd ft.dictdel ft.spellcheck ft.synupdate
 		ft.alter ft.create ft.cursor ft.hybrid ft.info ft.search json.arrappend json.arrindex json.arrinsert json.arrlen json.arrpop json.arrtrim
 		json.clear json.debug json.del json.forget json.get json.merge json.mget json.mset json.numincrby json.nummultby json.objkeys
 		json.objlen json.resp json.set json.strappend json.strlen json.toggle json.type tdigest.add tdigest.merge tdigest.trimmed_mean
@@ -54,8 +56,9 @@ var additional = map[bool]string{
 		cluster|localstate cluster|migrateslots cluster|moveslotsrange cluster|probe cluster|resolve cluster|shape cluster|standby
 		cluster|transactions cluster|transferslots cluster|txnstep cluster|txnwait cluster|voters commandlog|get commandlog|len
 		commandlog|reset ft._restore ft._shard ft._unlink keygroup|add keygroup|del keygroup|dismiss keygroup|proposals markbackup
-		sharedstate|dump sharedstate|list sharedstate|load sharedstate|release`,
-	false: `blmovem client|capa client|import-source clusterscan cms.loadchunk commandlog commandlog|help delifeq ft._dump ft._status
+		ft.config|set sharedstate|dump sharedstate|list sharedstate|load sharedstate|release`,
+	false: `ft.config|get ft.config|help ft.dictdump ft.explain ft.syndump
+		blmovem client|capa client|import-source clusterscan cms.loadchunk commandlog commandlog|help delifeq ft._dump ft._status
 		himport himport|discard himport|discardall himport|help himport|prepare himport|set json.debug|help json.debug|items
 		json.debug|length json.debug|memory json.peekmset keygroup keygroup|help keygroup|list lmovem script|show sdiffcard sharedstate
 		sharedstate|help sunioncard tdigest.loadchunk topk.loadchunk vloadchunk xpeekgroup ts.add ts.alter ts.create ts.createrule ts.decrby ts.del

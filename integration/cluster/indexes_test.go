@@ -26,11 +26,13 @@ func TestImportCopiesSearchIndexes(t *testing.T) {
 	mustLines(from, "FT._CREATEIFNX dropped SCHEMA t TEXT")
 	target.Await("follows the definitions", func() bool { return target.Do("FT._LIST") == "[before dropped]" })
 	mustLines(from, "FT._CREATEIFNX during SCHEMA t TEXT", "FT._ALTERIFNX before SCHEMA ADD t TEXT", "FT._ALIASADDIFNX live before",
-		"_FT._DROPINDEXIFX dropped", "FT._CREATEIFNX shapes SCHEMA s GEOSHAPE", "HSET b t oak n 1")
+		"_FT._DROPINDEXIFX dropped", "FT._CREATEIFNX shapes SCHEMA s GEOSHAPE", "HSET b t oak n 1", "FT.SYNUPDATE live trees ash", "FT.DICTADD brands zenith")
 	im.verifyAndCutOver()
 	require.Regexp(t, `\[WARNING\] skipped .*"shapes".*GEOSHAPE`, im.Out.String())
 	require.Equal(t, "[before during]", target.Do("FT._LIST"))
 	require.Equal(t, "[2 a b]", target.Do("FT.SEARCH", "live", "oak @n:[1 1]", "NOCONTENT"))
+	require.Equal(t, "[ash [trees] elm [trees] oak [trees]]", target.Do("FT.SYNDUMP", "before"))
+	require.Equal(t, "[acme zenith]", target.Do("FT.DICTDUMP", "brands"))
 
 	mustLines(from, "CLIENT UNPAUSE")
 	proc.AwaitEach(to.Nodes, "disconnected", func(p *proc.Node) bool { return !strings.Contains(p.Do("CLIENT", "LIST"), "sextant-import") })

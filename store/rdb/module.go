@@ -86,8 +86,8 @@ func (r *Reader) readModuleAux(rec *Record) (found bool, err error) {
 		return false, err
 	}
 	data := ModuleData{Module: moduleName(id)}
-	if version := int(id & (1<<moduleVersionBits - 1)); data.Module == searchModule && version >= firstSearchVersion && version <= lastSearchVersion {
-		return r.readSearchIndexes(rec, version)
+	if version := int(id & (1<<moduleVersionBits - 1)); isSearchRecord(data.Module, version) {
+		return r.readSearchRecord(rec, data.Module, version)
 	}
 	return false, r.skipModule(data)
 }

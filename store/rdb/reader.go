@@ -110,6 +110,7 @@ type Reader struct {
 	inflate *decompressor // nil unless the input is compressed
 	db      int
 	key     []byte
+	search  searchDefinitions
 
 	// emptySkipped counts keys that were left out because their value had no element.
 	emptySkipped int64

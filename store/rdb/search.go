@@ -6,13 +6,30 @@ import (
 	"strings"
 )
 
-// The auxiliary record of RediSearch 2.8 to 8.12. See docs/internals/formats.md.
+// The auxiliary records of RediSearch 2.8 to 8.12. See docs/internals/formats.md.
 const (
 	searchModule       = "ft_index0"
 	firstSearchVersion = 23
 	lastSearchVersion  = 29
 	maxSearchBytes     = 64 << 20
+
+	dictionaryModule  = "scdtype00"
+	dictionaryVersion = 1
+	// maxWordBytes bounds the synonyms and dictionaries of a file. A larger record would be refused with its indexes.
+	maxWordBytes = 3 << 20
 )
+
+func isSearchRecord(module string, version int) bool {
+	return module == searchModule && version >= firstSearchVersion && version <= lastSearchVersion ||
+		module == dictionaryModule && version == dictionaryVersion
+}
+
+// searchDefinitions is what the search records of a file have defined so far.
+type searchDefinitions struct {
+	commands  [][][]byte
+	bytes     int // of commands; each alias repeats the name of its index
+	wordBytes int // of the synonyms and dictionaries among them
+}
 
 // searchItem is a tagged item of that record.
 type searchItem struct {
@@ -20,9 +37,10 @@ type searchItem struct {
 	text        string // also of a double
 }
 
-// readSearchIndexes reads all items before it interprets them, so that an unknown layout is skipped like any module's record.
-func (r *Reader) readSearchIndexes(rec *Record, version int) (found bool, err error) {
-	p := searchParser{version: version}
+// readSearchRecord reads all items before it interprets them, so that an unknown layout is skipped like any module's record. The indexes
+// precede the keys, and the dictionaries follow them. Each result has all definitions so far, because a caller may keep only the last.
+func (r *Reader) readSearchRecord(rec *Record, module string, version int) (found bool, err error) {
+	p := searchParser{version: version, searchDefinitions: r.search}
 	for size := 0; ; {
 		item, err := r.d.searchItem()
 		if err != nil {
@@ -36,16 +54,19 @@ func (r *Reader) readSearchIndexes(rec *Record, version int) (found bool, err er
 		}
 	}
 	p.uint() // when to load it
-	p.repeat(p.index)
-	if p.failed || len(p.items) > 0 {
-		p.commands = nil
-		if r.o.SkippedModule != nil {
-			r.o.SkippedModule(ModuleData{Module: searchModule})
-		}
+	if module == searchModule {
+		p.repeat(p.index)
+	} else if len(p.items) > 0 { // older versions also write an empty record before the keys
+		p.repeat(p.dictionary)
 	}
-	if len(p.commands) == 0 {
+	unknown := p.failed || len(p.items) > 0
+	if (unknown || p.omitsWords) && r.o.SkippedModule != nil {
+		r.o.SkippedModule(ModuleData{Module: module})
+	}
+	if unknown || len(p.commands) == len(r.search.commands) {
 		return false, nil
 	}
+	r.search = p.searchDefinitions
 	rec.Kind, rec.Key = KindAux, []byte(AuxMigration)
 	rec.Text, err = json.Marshal(map[string][][][]byte{"search": p.commands})
 	return true, err
@@ -77,13 +98,13 @@ func (d *Decoder) searchItem() (item searchItem, err error) {
 	return item, err
 }
 
-// searchParser turns items into FT.CREATE and FT.ALIASADD commands. It keeps unsupported options, so that they are refused by name.
+// searchParser turns items into the stored form of definitions. It keeps unsupported options, so that they are refused by name.
 type searchParser struct {
-	version  int
-	items    []searchItem
-	failed   bool
-	commands [][][]byte
-	bytes    int // of commands; each alias repeats the name of its index
+	searchDefinitions
+	version    int
+	items      []searchItem
+	failed     bool
+	omitsWords bool // see maxWordBytes
 }
 
 func (p *searchParser) next(tag uint64) (item searchItem) {
@@ -129,6 +150,30 @@ func (p *searchParser) emit(words ...string) {
 	p.commands = append(p.commands, argv)
 }
 
+// emitWords is emit for synonyms or a dictionary.
+func (p *searchParser) emitWords(words []string) {
+	const overhead = 6 // of the encoding
+	size := 0
+	for _, word := range words {
+		size += len(word) + overhead
+	}
+	if p.wordBytes+size > maxWordBytes {
+		p.omitsWords = true
+		return
+	}
+	p.wordBytes += size
+	p.emit(words...)
+}
+
+func (p *searchParser) dictionary() {
+	words := []string{"FT.DICTADD", p.text()}
+	p.repeat(func() {
+		words = append(words, p.text())
+		p.double() // its score
+	})
+	p.emitWords(words)
+}
+
 func (p *searchParser) index() {
 	const hasStopWords, hasSynonyms = 0x8, 0x100
 	name, flags, schema := p.text(), p.uint(), []string{"SCHEMA"}
@@ -148,12 +193,15 @@ func (p *searchParser) index() {
 	if flags&hasStopWords != 0 {
 		words = append(append(words, "STOPWORDS"), p.list()...)
 	}
+	var synonyms []string
 	if flags&hasSynonyms != 0 {
-		words = append(words, "SYNONYMS")
-		p.repeat(func() { p.text(); p.list() })
+		p.repeat(func() { synonyms = append(append(synonyms, p.text()), p.list()...) })
 	}
 	p.uint() // the timeout of a temporary index
 	p.emit(append(words, schema...)...)
+	if synonyms != nil {
+		p.emitWords(append([]string{"FT._SYNONYMS", name}, synonyms...))
+	}
 	p.repeat(func() { p.emit("FT.ALIASADD", p.text(), name) })
 }
 

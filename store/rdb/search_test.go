@@ -14,8 +14,12 @@ import (
 func searchFile(items string) string { return searchFileOf(24, items) }
 
 func searchFileOf(version int, items string) string {
+	return moduleAuxFile(searchModule, version, items)
+}
+
+func moduleAuxFile(module string, version int, items string) string {
 	var e Encoder
-	m := moduleCodec{name: searchModule, version: version, write: func(e *Encoder, _ *Value) {
+	m := moduleCodec{name: module, version: version, write: func(e *Encoder, _ *Value) {
 		for _, item := range strings.Fields(items) {
 			if n, err := strconv.ParseUint(item, 10, 64); err == nil {
 				e.moduleUint(n)
@@ -77,6 +81,45 @@ func FuzzSearchDefinitions(f *testing.F) {
 	f.Add(uint8(29), laterSearchSample(29))
 	f.Fuzz(func(t *testing.T, version uint8, items string) {
 		r := NewReader(strings.NewReader(searchFileOf(int(version), items)), ReaderOptions{Databases: 1})
+		for rec := new(Record); rec.Kind != KindEnd; {
+			require.NoError(t, r.Next(rec))
+		}
+	})
+}
+
+func TestSynonymsAndDictionariesBecomeCommands(t *testing.T) {
+	const header, trailer = len("REDIS0010"), 9
+	indexes := searchFile("1 1 shop 256 1  t 0 1 0 0 0 1.0  HASH 0 0 0 0 0 1.0 0 0  2 sofa 2 g h couch 1 g  0 0")
+	last := func(words string) (commands []string, skipped int) {
+		file := indexes[:len(indexes)-trailer] + moduleAuxFile(dictionaryModule, dictionaryVersion, words)[header:]
+		r := NewReader(strings.NewReader(file), ReaderOptions{Databases: 1, SkippedModule: func(ModuleData) { skipped++ }})
+		var got struct{ Search [][][]byte }
+		for rec := new(Record); rec.Kind != KindEnd; {
+			require.NoError(t, r.Next(rec))
+			if rec.Kind == KindAux {
+				require.NoError(t, json.Unmarshal(rec.Text, &got))
+			}
+		}
+		for _, argv := range got.Search[1:] {
+			commands = append(commands, string(bytes.Join(argv, []byte(" "))))
+		}
+		return commands, skipped
+	}
+	const synonyms = "FT._SYNONYMS shop sofa 2 g h couch 1 g"
+	commands, skipped := last("2 1 brands 2 Acme 1.0 zenith 1.0")
+	require.Equal(t, []string{synonyms, "FT.DICTADD brands Acme zenith"}, commands)
+	require.Zero(t, skipped)
+
+	commands, skipped = last("2 2 huge 1 " + strings.Repeat("x", maxWordBytes) + " 1.0 small 1 oak 1.0")
+	require.Equal(t, []string{synonyms, "FT.DICTADD small oak"}, commands)
+	require.Equal(t, 1, skipped)
+}
+
+func FuzzSearchDictionaries(f *testing.F) {
+	f.Add("2 1 brands 2 Acme 1.0 zenith 1.0")
+	f.Add("1")
+	f.Fuzz(func(t *testing.T, items string) {
+		r := NewReader(strings.NewReader(moduleAuxFile(dictionaryModule, dictionaryVersion, items)), ReaderOptions{Databases: 1})
 		for rec := new(Record); rec.Kind != KindEnd; {
 			require.NoError(t, r.Next(rec))
 		}

@@ -1,5 +1,5 @@
-// Package catalog holds the definitions and aliases of search indexes, the commands that change them, and their stored form. The
-// server and the tools share it. It knows no documents and performs no I/O.
+// Package catalog holds the definitions, aliases and synonyms of search indexes, the dictionaries, the commands that change them, and
+// their stored form. The server and the tools share it. It knows no documents and performs no I/O.
 package catalog
 
 import (
@@ -39,14 +39,20 @@ const (
 // Index is an immutable definition.
 type Index struct {
 	*ft.Definition
-	Digest string // identifies the definition between nodes
-	bytes  int
+	Digest   string // identifies the definition between nodes; it leaves the synonyms out, because they need no rebuild
+	Synonyms ft.Synonyms
+	bytes    int
+}
+
+func (x *Index) equal(y *Index) bool {
+	return x == y || y != nil && x.Digest == y.Digest && x.Synonyms.Equal(y.Synonyms)
 }
 
 // Catalog is immutable. The zero value is empty.
 type Catalog struct {
-	indexes map[string]*Index
-	aliases map[string]string
+	indexes      map[string]*Index
+	aliases      map[string]string
+	dictionaries map[string]ft.Dictionary // none is empty
 }
 
 // Find returns the index with a name or an alias, or nil.
@@ -60,13 +66,17 @@ func (c Catalog) Find(name string) *Index {
 // Len returns the number of indexes.
 func (c Catalog) Len() int { return len(c.indexes) }
 
+// Empty reports whether there is neither an index nor a dictionary.
+func (c Catalog) Empty() bool { return len(c.indexes)+len(c.dictionaries) == 0 }
+
 // Indexes returns the indexes, sorted by name.
 func (c Catalog) Indexes() []*Index {
 	return slices.SortedFunc(maps.Values(c.indexes), func(a, b *Index) int { return strings.Compare(a.Name, b.Name) })
 }
 
 func (c Catalog) clone() Catalog {
-	next := Catalog{map[string]*Index{}, map[string]string{}}
+	next := Catalog{map[string]*Index{}, map[string]string{}, map[string]ft.Dictionary{}}
+	maps.Copy(next.dictionaries, c.dictionaries)
 	maps.Copy(next.indexes, c.indexes)
 	maps.Copy(next.aliases, c.aliases)
 	return next
@@ -84,15 +94,18 @@ func (c Catalog) Apply(name string, args [][]byte) (Catalog, error) {
 	return next, nil
 }
 
-func (c Catalog) checkLimits() error {
-	size := 0
+func (c Catalog) definitionBytes() (size int) {
 	for _, x := range c.indexes {
-		size += x.bytes
+		size += x.bytes + x.Synonyms.Bytes()
 	}
-	if size > MaxBytes || len(c.indexes) > MaxIndexes || len(c.aliases) > MaxAliases {
+	return size
+}
+
+func (c Catalog) checkLimits() error {
+	if c.definitionBytes() > MaxBytes || len(c.indexes) > MaxIndexes || len(c.aliases) > MaxAliases {
 		return resp.Errorf("ERR the limit is %d indexes, %d aliases and %d bytes of definitions", MaxIndexes, MaxAliases, MaxBytes)
 	}
-	return nil
+	return c.checkDictionaryLimits()
 }
 
 // apply changes c in place, unless it fails.
@@ -114,6 +127,9 @@ func (c Catalog) edit(verb string, args [][]byte) error {
 	name := string(args[0])
 	x := c.Find(name)
 	_, isAlias := c.aliases[name]
+	if x == nil && slices.Contains([]string{"ALTER", "DROP", "DROPINDEX", "SYNUPDATE", "SYNONYMS"}, verb) {
+		return ErrUnknownIndex
+	}
 	switch verb {
 	case "CREATE":
 		if x != nil {
@@ -121,15 +137,17 @@ func (c Catalog) edit(verb string, args [][]byte) error {
 		}
 		return c.put(ft.ParseCreate(args))
 	case "ALTER":
-		if x == nil {
-			return ErrUnknownIndex
-		}
 		return c.put(x.Alter(args))
 	case "DROP", "DROPINDEX":
-		if x == nil {
-			return ErrUnknownIndex
-		}
 		c.drop(x.Name)
+	case "SYNUPDATE":
+		return c.setSynonyms(x, x.Synonyms.Update, args[1:])
+	case "SYNONYMS":
+		return c.setSynonyms(x, ft.ParseSynonyms, args[1:])
+	case "DICTADD":
+		return c.setDictionary(name, c.dictionaries[name].With(args[1:]))
+	case "DICTDEL":
+		return c.setDictionary(name, c.dictionaries[name].Without(args[1:]))
 	case "ALIASADD", "ALIASUPDATE":
 		switch {
 		case len(args) != 2:
@@ -157,11 +175,16 @@ func (c Catalog) edit(verb string, args [][]byte) error {
 	return nil
 }
 
+// put keeps the synonyms of the index that it replaces.
 func (c Catalog) put(d *ft.Definition, err error) error {
 	if err == nil {
 		encoded := resp.AppendCommand(nil, d.Args()...)
 		sum := sha256.Sum256(encoded)
-		c.indexes[d.Name] = &Index{d, hex.EncodeToString(sum[:16]), len(encoded)}
+		x := &Index{Definition: d, Digest: hex.EncodeToString(sum[:16]), bytes: len(encoded)}
+		if old := c.indexes[d.Name]; old != nil {
+			x.Synonyms = old.Synonyms
+		}
+		c.indexes[d.Name] = x
 	}
 	return err
 }
@@ -182,12 +205,13 @@ func (c Catalog) restore(args [][]byte) error {
 	if len(args) == 2 {
 		clear(c.indexes)
 		clear(c.aliases)
+		clear(c.dictionaries)
 	}
 	c.merge(saved)
 	return nil
 }
 
-// With returns c with the indexes and aliases of other, which replace those of the same name.
+// With returns c with the indexes, aliases and dictionaries of other, which replace those of the same name.
 func (c Catalog) With(other Catalog) Catalog {
 	c = c.clone()
 	c.merge(other)
@@ -195,6 +219,7 @@ func (c Catalog) With(other Catalog) Catalog {
 }
 
 func (c Catalog) merge(other Catalog) {
+	maps.Copy(c.dictionaries, other.dictionaries)
 	for name, x := range other.indexes {
 		delete(c.aliases, name)
 		c.indexes[name] = x
@@ -212,14 +237,14 @@ func (c Catalog) names() []string {
 // Replaced returns the indexes that a name or an alias refers to in c, but not in other.
 func (c Catalog) Replaced(other Catalog) (indexes []*Index) {
 	for _, name := range c.names() {
-		if x, y := c.Find(name), other.Find(name); y == nil || x.Digest != y.Digest {
+		if x := c.Find(name); !x.equal(other.Find(name)) {
 			indexes = append(indexes, x)
 		}
 	}
 	return indexes
 }
 
-// NamedIn returns the indexes and aliases of c that c.With(other) replaces or removes, with those that they depend on.
+// NamedIn returns the parts of c that c.With(other) replaces or removes, with those that they depend on.
 func (c Catalog) NamedIn(other Catalog) Catalog {
 	part := c.clone()
 	for name, x := range c.indexes {
@@ -228,11 +253,13 @@ func (c Catalog) NamedIn(other Catalog) Catalog {
 			part.drop(name)
 		}
 	}
+	maps.DeleteFunc(part.dictionaries, func(name string, _ ft.Dictionary) bool { return other.dictionaries[name].Len() == 0 })
 	return part
 }
 
-// CommandsTo returns repeatable commands that take a server from c to next, and leave its other indexes alone.
-func (c Catalog) CommandsTo(next Catalog) (commands [][]string) {
+// CommandsTo returns repeatable commands that take a server from c to next, and leave its other indexes and dictionaries alone.
+func (c Catalog) CommandsTo(next Catalog) [][]string {
+	commands, changed := c.dictionaryChanges(next)
 	for _, name := range c.names() {
 		switch {
 		case next.Find(name) != nil:
@@ -242,7 +269,7 @@ func (c Catalog) CommandsTo(next Catalog) (commands [][]string) {
 			commands = append(commands, []string{"FT._DROPINDEXIFX", name})
 		}
 	}
-	if len(next.Replaced(c)) > 0 {
+	if changed || len(next.Replaced(c)) > 0 {
 		commands = append(commands, []string{"FT._RESTORE", string(next.Encode())})
 	}
 	return commands
@@ -257,22 +284,28 @@ func (c Catalog) Encode() []byte {
 	for _, alias := range slices.Sorted(maps.Keys(c.aliases)) {
 		commands = append(commands, [][]byte{[]byte("FT.ALIASADD"), []byte(alias), []byte(c.aliases[alias])})
 	}
-	encoded, _ := json.Marshal(commands) // byte slices cannot fail
+	encoded, _ := json.Marshal(append(commands, c.wordCommands()...)) // byte slices cannot fail
 	return encoded
+}
+
+// storedKinds names what each command of the stored form defines.
+var storedKinds = map[string]string{
+	"FT.CREATE": "search index", "FT.ALIASADD": "search index", synonymsCommand: "the synonyms of search index", "FT.DICTADD": "dictionary",
 }
 
 // Decode is the inverse of Encode. With an error, it still returns the definitions that are valid.
 func Decode(encoded []byte) (Catalog, error) {
+	const maxCommands = 2*MaxIndexes + MaxAliases + MaxDictionaries
 	var commands [][][]byte
-	if len(encoded) > 4*MaxBytes || len(encoded) > 0 && json.Unmarshal(encoded, &commands) != nil || len(commands) > MaxIndexes+MaxAliases {
+	if len(encoded) > 4*MaxBytes || len(encoded) > 0 && json.Unmarshal(encoded, &commands) != nil || len(commands) > maxCommands {
 		return Catalog{}, errors.New("the search index definitions are invalid or too many")
 	}
 	c, problems := Catalog{}.clone(), []string{}
 	for _, argv := range commands {
-		if len(argv) < 2 || string(argv[0]) != "FT.CREATE" && string(argv[0]) != "FT.ALIASADD" {
+		if len(argv) < 2 || storedKinds[string(argv[0])] == "" {
 			problems = append(problems, "an unknown kind of search definition")
 		} else if err := c.apply(string(argv[0]), argv[1:]); err != nil {
-			problems = append(problems, fmt.Sprintf("search index %.64q: %v", argv[1], err))
+			problems = append(problems, fmt.Sprintf("%s %.64q: %v", storedKinds[string(argv[0])], argv[1], err))
 		}
 	}
 	if len(problems) > 0 {

@@ -38,7 +38,7 @@ func (s *shard) execute(t testing.TB, line string) (reply string, err error) {
 		}
 		d, err := parse(args[1:])
 		if err == nil {
-			s.Index = NewIndex(d)
+			s.Index, s.synonyms = NewIndex(d), Synonyms{}
 		}
 		return "", err
 	case "HSET":
@@ -47,6 +47,12 @@ func (s *shard) execute(t testing.TB, line string) (reply string, err error) {
 	case "JSON":
 		s.set(first, jsonOf(second))
 		return "", nil
+	case "SYNUPDATE":
+		s.synonyms, err = s.synonyms.Update(args[1:])
+		return render(readReply(t, 2, s.synonyms.WriteDump)), err
+	case "DICTADD", "DICTDEL":
+		s.dictionaries[first] = s.dictionaries[first].edit(args[2:], name == "DICTADD")
+		return fmt.Sprintf("%s", s.dictionaries[first].Words()), nil
 	case "TAGVALS":
 		tags, err := s.TagValues(first, s.scope())
 		return fmt.Sprintf("%q", tags), err
@@ -57,8 +63,13 @@ func (s *shard) execute(t testing.TB, line string) (reply string, err error) {
 	}
 	sc := s.scope()
 	sc.Deadline = time.Now().Add(time.Minute)
-	if string(args[0]) == "HYBRID" {
+	switch string(args[0]) {
+	case "HYBRID":
 		return s.hybrid(t, sc, proto, args)
+	case "SPELLCHECK":
+		return s.spellcheck(t, sc, proto, args)
+	case "EXPLAIN":
+		return s.explain(sc, args)
 	}
 	a, err := s.answer(sc, args)
 	if err != nil {
@@ -112,12 +123,12 @@ func FuzzCommands(f *testing.F) {
 	lines := scriptLines(f)
 	for i, line := range lines {
 		command, _, _ := strings.Cut(line, " -> ")
-		f.Add(uint8(i), command)
+		f.Add(uint16(i), command)
 	}
-	f.Fuzz(func(t *testing.T, at uint8, replacement string) {
+	f.Fuzz(func(t *testing.T, at uint16, replacement string) {
 		s := newShard(t, "i SCHEMA t TEXT")
 		for i, line := range lines {
-			query := strings.Contains(line, " -> ") || strings.HasPrefix(line, "KEYS")
+			query := strings.Contains(line, " -> ") && !strings.HasPrefix(line, "SYNUPDATE") && !strings.HasPrefix(line, "DICT") || strings.HasPrefix(line, "KEYS")
 			if i == int(at)%len(lines) {
 				line = replacement
 			} else if query && i < int(at)%len(lines) {
@@ -169,7 +180,11 @@ func FuzzStemmers(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, word string) {
 		for _, l := range languages {
-			require.Equal(t, word == "", l.stem(word) == "", l.name)
+			stem := l.stem(word)
+			require.Equal(t, word == "", stem == "", l.name)
+			if word != "" && word == fold(word) && l.keepsInitial(word[0]) {
+				require.Equal(t, word[0], stem[0], l.name)
+			}
 		}
 	})
 }

@@ -146,7 +146,7 @@ func (d *Definition) parseOption(a *arguments) {
 	case "ASYNC": // every scan is
 	case "INDEXALL":
 		a.choice("ENABLE", "DISABLE")
-	case "TEMPORARY", "PAYLOAD_FIELD", "SYNONYMS":
+	case "TEMPORARY", "PAYLOAD_FIELD":
 		a.fail(Unsupported(a.option))
 	default:
 		a.unknown()

@@ -131,10 +131,15 @@ func (a *levenshtein) successor(term []byte, end, depth int) []byte {
 	return a.target
 }
 
-// walkFuzzy visits the words of a packed segment that an automaton accepts. It skips the ranges of the dictionary that cannot match.
+// walkFuzzy visits the words of a packed segment that an automaton accepts.
 func (s *snapshot) walkFuzzy(v *view, a *levenshtein, visit func(i int)) {
 	word := func(i int) []byte { return v.terms.at(i)[len(wordTerm):] }
-	for i, n := v.seekTerm(wordTerm), len(v.terms.ends); i < n && s.spend(16*len(a.word)+16) == nil; { // words sort after all other terms
+	s.walkSorted(a, v.seekTerm(wordTerm), len(v.terms.ends), word, visit) // words sort after all other terms
+}
+
+// walkSorted visits the sorted words from i to n that an automaton accepts. It skips the ranges that cannot match.
+func (m *meter) walkSorted(a *levenshtein, i, n int, word func(i int) []byte, visit func(i int)) {
+	for i < n && m.spend(16*len(a.word)+16) == nil {
 		term := word(i)
 		end, depth, accepted := a.read(term)
 		if accepted {

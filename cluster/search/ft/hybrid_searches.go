@@ -96,7 +96,7 @@ func (s *Search) planText(d *Definition, index []byte, query, scorer string, win
 	err := s.parseWithoutVectors(d, index, query, []string{"ADDSCORES", "SCORER", scorer}, common, best(window, scoreName, "DESC"))
 	if err == nil {
 		r := s.Request
-		s.score, s.onlyFilters = s.column(scoreName), !r.ranked && scorer != "DOCSCORE" && r.root.kind != allNode
+		s.score, s.onlyFilters = s.column(scoreName), !r.ranked && r.scorer != docScore && r.root.kind != allNode
 	}
 	return err
 }

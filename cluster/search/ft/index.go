@@ -22,6 +22,8 @@ type Index struct {
 	vectors  []*vectorIndex
 	openDocs int
 	pool     Pool // after StartBuild
+	// normBytes is the memory of the norms that queries have cached. Their cleanups refer to it, and must not keep the index alive.
+	normBytes *atomic.Int64
 
 	// The writer changes these under mu, and reads them without it. No other lock is taken under mu.
 	mu                      sync.RWMutex
@@ -104,7 +106,7 @@ func (p *part) reclaimable() int {
 
 // NewIndex returns an empty index.
 func NewIndex(d *Definition) *Index {
-	x := &Index{def: d, seed: maphash.MakeSeed(), openDocs: openDocs, pool: serial{}, slotDocs: map[slot.Slot]uint32{}}
+	x := &Index{def: d, seed: maphash.MakeSeed(), openDocs: openDocs, pool: serial{}, slotDocs: map[slot.Slot]uint32{}, normBytes: new(atomic.Int64)}
 	for i := range d.Fields {
 		if f := &d.Fields[i]; f.Type == Vector {
 			x.vectors = append(x.vectors, newVectorIndex(f))
@@ -120,7 +122,7 @@ func (x *Index) Definition() *Definition { return x.def }
 
 // Memory returns the bytes that the index needs, and how many of them Maintain is about to free.
 func (x *Index) Memory() (used, reclaimable int64) {
-	held := x.used.Load()
+	held := x.used.Load() + x.normBytes.Load()
 	return withReserve(held), withReserve(held) - withReserve(held-x.reclaimable.Load())
 }
 

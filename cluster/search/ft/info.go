@@ -35,7 +35,7 @@ type Info struct {
 func (x *Index) Info(sc Scope) Info {
 	var s snapshot
 	s.take(x, Scope{Slots: sc.Slots, Now: sc.Now, Load: sc.Load, Admit: sc.Admit})
-	i := Info{Bytes: x.used.Load(), Versions: int64(s.version)}
+	i := Info{Bytes: x.used.Load() + x.normBytes.Load(), Versions: int64(s.version)}
 	for _, v := range s.views {
 		i.Docs, i.Records = i.Docs+int64(v.count), i.Records+int64(v.length)
 	}

@@ -244,10 +244,9 @@ func (e *execution) scanPattern(n *node, v *view, visit func(i int, term []byte)
 	}
 }
 
-// keepNear removes the documents in which the children of n are too far apart or out of order.
-func (e *execution) keepNear(n *node, v *view, docs bitset) {
-	var children [][]int // the occurrences of each: the document above 32 bits of position
-	held := 0
+// occurrences returns the sorted occurrences of the words of each child of n, as a document above 32 bits of position. The caller
+// releases the bytes that it holds.
+func (e *execution) occurrences(n *node, v *view, docs bitset) (children [][]int, held int) {
 	for _, child := range n.children {
 		var found []int
 		child.eachWord(func(leaf *node) {
@@ -264,6 +263,12 @@ func (e *execution) keepNear(n *node, v *view, docs bitset) {
 		slices.Sort(found)
 		children, held = append(children, found), held+8*cap(found)
 	}
+	return children, held
+}
+
+// eachWithPositions visits each document with the occurrences of those children of n that it has words of.
+func (e *execution) eachWithPositions(n *node, v *view, docs bitset, visit func(doc int, positions [][]int)) {
+	children, held := e.occurrences(n, v, docs)
 	var positions [][]int
 	for doc := range docs.all {
 		positions = positions[:0]
@@ -275,11 +280,18 @@ func (e *execution) keepNear(n *node, v *view, docs bitset) {
 				positions, children[i] = append(positions, found[:end]), found[end:]
 			}
 		}
+		visit(doc, positions)
+	}
+	e.hold(-held)
+}
+
+// keepNear removes the documents in which the children of n are too far apart or out of order.
+func (e *execution) keepNear(n *node, v *view, docs bitset) {
+	e.eachWithPositions(n, v, docs, func(doc int, positions [][]int) {
 		if len(positions) > 1 && !e.near(n, positions) {
 			docs.remove(doc)
 		}
-	}
-	e.hold(-held)
+	})
 }
 
 // near reports whether one position can be chosen from each list with at most n.slop other words among them.

@@ -251,6 +251,8 @@ func FuzzAgainstModel(f *testing.F) {
 			m.tick()
 			m.check(m.condition(m.IntN(4)))
 			m.checkBM25(m.words(1)[0])
+			m.checkScorers(m.condition(m.IntN(3)), m.words(1)[0])
+			m.checkSpelling(m.words(1)[0])
 			m.checkHybrid(m.conditionWithoutVectors(), m.conditionWithoutVectors())
 			require.EqualValues(t, len(m.docs), m.shards[0].Info(m.shards[0].scope()).Docs)
 		}

@@ -17,6 +17,7 @@ type vectorQuery struct {
 	batch   int     // BATCH_SIZE: the least number of candidates in the first round
 	scan    bool    // HYBRID_POLICY ADHOC_BF
 	alias   string  // the name of the distance
+	param   string  // the name of the vector
 }
 
 const (

@@ -173,6 +173,9 @@ func (r *Request) Merge(parts []*Result, sc Scope) (*Answer, error) {
 			a.total = c.total
 		}
 	}
+	if r.markup != nil {
+		r.markup.apply(r, a.rows, m)
+	}
 	a.holdNames(m, len(a.rows))
 	if m.err != nil {
 		return nil, m.err

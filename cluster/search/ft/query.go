@@ -33,6 +33,10 @@ type node struct {
 	weight   float64
 	slop     int // of an andNode; -1 for any distance
 	inOrder  bool
+	expands  bool // the leaf is a word that may have synonyms
+	blended  bool // the leaf has synonyms, so that all its terms score as the most frequent one
+
+	excludesLow, excludesHigh bool // for FT.EXPLAIN; low and high already account for them
 
 	terms  []string          // the variants of a word, or the prefix of a pattern
 	accept func([]byte) bool // tests what follows the prefix of a pattern, or a key
@@ -44,10 +48,20 @@ type node struct {
 	word    []rune // of a fuzzy term
 	edits   int    // positive for a fuzzy term
 
+	description string // of a pattern with accept, for FT.EXPLAIN
+
 	field     *Field
 	low, high float64 // inclusive
 	circle    *value.GeoShape
 	vector    *vectorQuery
+}
+
+// each visits n and all nodes below it, in the order of the query.
+func (n *node) each(visit func(*node)) {
+	visit(n)
+	for _, child := range n.children {
+		child.each(visit)
+	}
 }
 
 // eachWord visits the text leaves that are not negated.
@@ -77,6 +91,7 @@ const blanks = " \t\r\n\v\f"
 type queryOptions struct {
 	dialect           int
 	params            map[string][]byte
+	synonyms          map[string][]string // see Synonyms.Options
 	language          *language
 	verbatim, inOrder bool
 	keepStopWords     bool
@@ -116,7 +131,7 @@ func (p *queryParser) parse() (root *node, knn *vectorQuery) {
 	if p.peek() != 0 {
 		p.syntaxError()
 	}
-	return cmp.Or(root, &node{}), knn
+	return cmp.Or(root, &node{weight: 1}), knn
 }
 
 func (p *queryParser) syntaxError() {
@@ -236,11 +251,15 @@ func (p *queryParser) quoted() string {
 	return p.until(quote)
 }
 
-func (p *queryParser) add(n node) *node {
-	p.nodes++
+func (p *queryParser) countTerms(n int) {
+	p.nodes += n
 	if p.nodes > MaxQueryTerms {
 		p.fail(errLimit("the number of query terms", MaxQueryTerms))
 	}
+}
+
+func (p *queryParser) add(n node) *node {
+	p.countTerms(1)
 	n.weight = 1
 	return &n
 }

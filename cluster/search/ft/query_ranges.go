@@ -86,6 +86,7 @@ func (p *queryParser) between(f *Field, low, high string) *node {
 		return n
 	}
 	n := node{kind: numberNode, field: f, low: bound(low, math.Inf(1)), high: bound(high, math.Inf(-1))}
+	n.excludesLow, n.excludesHigh = strings.HasPrefix(low, "("), strings.HasPrefix(high, "(")
 	if !p.searchable(f, Numeric) || empty {
 		n = node{}
 	}
@@ -128,7 +129,8 @@ func (p *queryParser) circle(f *Field, args []string) *node {
 // vectorQuery reads the parameter that holds the vector.
 func (p *queryParser) vectorQuery(f *Field) *vectorQuery {
 	p.expect("$")
-	blob := p.rawParam(p.name())
+	param := p.name()
+	blob := p.rawParam(param)
 	if !p.searchable(f, Vector) {
 		return &vectorQuery{}
 	}
@@ -138,7 +140,7 @@ func (p *queryParser) vectorQuery(f *Field) *vectorQuery {
 		return &vectorQuery{}
 	}
 	return &vectorQuery{
-		field: f, exact: decodeVector[float64](o, nil, blob), effort: o.searchEffort, epsilon: o.epsilon,
+		field: f, exact: decodeVector[float64](o, nil, blob), effort: o.searchEffort, epsilon: o.epsilon, param: param,
 	}
 }
 

@@ -74,7 +74,14 @@ func (p *queryParser) wordLeaf(word string, verbatim bool) *node {
 			terms = append(terms, wordTerm+stem)
 		}
 	}
-	return p.textLeaf(node{kind: termNode, terms: terms})
+	n := node{kind: termNode, terms: terms, expands: !verbatim}
+	if synonyms := p.synonyms[word]; n.expands && len(synonyms) > 0 {
+		p.countTerms(len(synonyms))
+		for _, other := range synonyms {
+			n.terms, n.blended = append(n.terms, wordTerm+other), true
+		}
+	}
+	return p.textLeaf(n)
 }
 
 func (p *queryParser) requireEmpty() {
@@ -88,7 +95,7 @@ func (p *queryParser) phrase(raw string) *node {
 		return p.wordLeaf("", true)
 	}
 	var words []*node
-	p.def.eachWord([]byte(raw), func(word []byte) { words = append(words, p.wordLeaf(string(word), true)) })
+	p.def.eachWord([]byte(raw), func(word []byte, _, _ int) { words = append(words, p.wordLeaf(string(word), true)) })
 	n := p.combine(andNode, words...)
 	if n != nil {
 		n.slop, n.inOrder = 0, true
@@ -128,7 +135,9 @@ func (p *queryParser) wildcard(space string, normalize func(string) string) node
 	pattern = p.pattern(normalize(pattern))
 	fixed := strings.IndexAny(pattern+"*", `*?\`)
 	accept := func(rest []byte) bool { return matchWildcard(pattern[fixed:], rest) }
-	return node{kind: patternNode, terms: []string{space + pattern[:fixed]}, accept: accept, literal: wildcardLiteral(pattern)}
+	n := node{kind: patternNode, terms: []string{space + pattern[:fixed]}, accept: accept, literal: wildcardLiteral(pattern)}
+	n.description = "WILDCARD{" + pattern + "}"
+	return n
 }
 
 // affix matches the terms that start with s, end with it or, if both are set, contain it.
@@ -136,11 +145,13 @@ func affix(space, s string, prefix, suffix bool) node {
 	if !suffix {
 		return node{kind: patternNode, terms: []string{space + s}}
 	}
-	test, part, literal := bytes.HasSuffix, []byte(s), s+endOfTerm
+	test, part := bytes.HasSuffix, []byte(s)
+	n := node{kind: patternNode, terms: []string{space}, literal: s + endOfTerm, description: "SUFFIX{*" + s + "}"}
 	if prefix {
-		test, literal = bytes.Contains, s
+		test, n.literal, n.description = bytes.Contains, s, "INFIX{*"+s+"*}"
 	}
-	return node{kind: patternNode, terms: []string{space}, accept: func(term []byte) bool { return test(term, part) }, literal: literal}
+	n.accept = func(term []byte) bool { return test(term, part) }
+	return n
 }
 
 func (p *queryParser) tags() *node {

@@ -20,18 +20,20 @@ type Request struct {
 	nodes   int // in the query
 	knn     *vectorQuery
 	ranges  []*vectorQuery
-	ranked  bool // the answer depends on BM25
+	scorer  scorer
+	ranked  bool // the answer depends on the scores of terms
 	tagged  bool // tags have scores too, because the query boosts one
 	columns []column
 	sources []int // the columns that are not computed
 	phases  []*phase
 	layout  layout
+	markup  *markup // nil for none
 	// afterSorts has the number of arguments that follow each SORTBY step of FT.AGGREGATE.
 	afterSorts []int
 }
 
 // NeedsStats reports whether the answer depends on Stats.
-func (r *Request) NeedsStats() bool { return r.ranked }
+func (r *Request) NeedsStats() bool { return r.ranked && r.scorer != disMax }
 
 // planner builds a Request.
 type planner struct {
@@ -103,11 +105,16 @@ func (p *planner) commonOption() {
 	case "LANGUAGE":
 		p.language = parseLanguage(p.arguments)
 	case "SCORER":
-		// redis-py sends TFIDF with every aggregation, so addScore refuses it only if the answer depends on it.
 		p.scorer = p.keyword()
-		if !slices.Contains([]string{"BM25STD", "BM25", "DOCSCORE", "TFIDF"}, p.scorer) {
+		if _, known := scorers[p.scorer]; !known {
 			p.fail(Unsupported("SCORER " + p.scorer))
 		}
+	case synonymsOption:
+		if p.synonyms == nil {
+			p.synonyms = map[string][]string{}
+		}
+		word := p.next()
+		p.synonyms[word] = p.list()
 	case "WITHCOUNT", "WITHOUTCOUNT": // the count is always exact
 	case "FORMAT":
 		if p.keyword() != "STRING" {
@@ -217,10 +224,8 @@ func (p *planner) addScore() int {
 	p.r.root.eachLeaf(false, func(leaf *node, boosted bool) {
 		words, p.r.tagged = words || leaf.text, p.r.tagged || leaf.tag && boosted
 	})
-	p.r.ranked = (words || p.r.tagged) && p.scorer != "DOCSCORE"
-	if words && p.scorer == "TFIDF" {
-		p.fail(Unsupported("SCORER TFIDF") + "; use SCORER BM25STD")
-	}
+	p.r.scorer = scorers[p.scorer]
+	p.r.ranked = (words || p.r.tagged) && p.r.scorer != docScore
 	return p.addColumn(column{kind: scoreColumn})
 }
 

@@ -38,6 +38,8 @@ func ParseSearch(d *Definition, args [][]byte) (*Request, error) {
 			if o.offset+o.count > MaxResults {
 				p.fail(fmt.Errorf("LIMIT exceeds maximum of %d", MaxResults))
 			}
+		case "HIGHLIGHT", "SUMMARIZE":
+			p.parseMarkup()
 		case "INFIELDS":
 			p.inFields(p.list())
 		case "INKEYS":
@@ -91,6 +93,9 @@ func (p *planner) planSearch(o *searchOptions) {
 		l.sortKey = p.nextProperty()
 		last.order = []sortKey{{l.sortKey, o.descending}}
 	})
+	if o.count == 0 || o.noContent {
+		p.r.markup = nil
+	}
 	if o.count == 0 {
 		return
 	}
@@ -119,5 +124,8 @@ func (p *planner) planSearch(o *searchOptions) {
 			name, alias := p.nextAliased()
 			p.show(alias, p.addLoaded(name, displayColumn))
 		})
+	}
+	if p.r.markup != nil {
+		p.planMarkup()
 	}
 }

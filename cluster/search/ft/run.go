@@ -64,7 +64,7 @@ func (x *Index) Run(r *Request, sc Scope, stats *Stats) (*Result, error) {
 	e.doc.data = e.document
 	defer e.keepDocument()
 	e.take(x, sc)
-	if r.ranked && stats == nil {
+	if r.NeedsStats() && stats == nil {
 		e.stats = e.localStats()
 	}
 	for _, q := range r.ranges {

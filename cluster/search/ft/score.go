@@ -5,10 +5,25 @@ import (
 	"slices"
 )
 
+// scorer is a formula for the score of a document.
+type scorer uint8
+
+const (
+	bm25 scorer = iota
+	docScore
+	tfidfByPeak
+	tfidfByLength
+	disMax
+)
+
+var scorers = map[string]scorer{
+	"BM25STD": bm25, "BM25": bm25, "DOCSCORE": docScore, "TFIDF": tfidfByPeak, "TFIDF.DOCNORM": tfidfByLength, "DISMAX": disMax,
+}
+
 // The parameters of BM25.
 const bm25K1, bm25B = 1.2, 0.75
 
-// Stats holds the inputs of BM25 that depend on all documents. The zero value is empty.
+// Stats holds the inputs of a score that depend on all documents. The zero value is empty.
 type Stats struct {
 	docs, words int
 	terms       map[string]int // the documents that contain each term of the query
@@ -70,6 +85,9 @@ func (e *execution) eachScored(v *view, matches bitset, sheet *scoreSheet, visit
 		sheet.docs = slices.AppendSeq(slices.Grow(sheet.docs[:0], n), matches.all)
 		sheet.total, sheet.leaf = append(sheet.total[:0], make([]float64, n)...), append(sheet.leaf[:0], make([]float64, n)...)
 		e.addScores(sheet, e.request.root, v, matches, 1)
+		if s := e.request.scorer; s == tfidfByPeak || s == tfidfByLength {
+			e.normalize(sheet, v, matches)
+		}
 	}
 	i := 0
 	for doc := range matches.all {
@@ -77,7 +95,9 @@ func (e *execution) eachScored(v *view, matches bitset, sheet *scoreSheet, visit
 		if e.index.def.scoreInput >= 0 { // avoids a cache miss otherwise
 			h.score = float64(v.docs[doc].score)
 		}
-		if e.request.ranked {
+		if e.request.ranked && e.request.scorer == disMax {
+			h.score = sheet.total[i]
+		} else if e.request.ranked {
 			h.score *= sheet.total[i]
 		}
 		i++
@@ -106,17 +126,47 @@ func (e *execution) addScores(sheet *scoreSheet, n *node, v *view, within bitset
 		within = e.match(n, v, within)
 		defer within.release()
 	}
+	if n.kind == orNode && e.request.scorer == disMax {
+		e.addBestChild(sheet, n, v, within, weight)
+		return
+	}
 	for _, child := range n.children {
 		e.addScores(sheet, child, v, within, weight)
 	}
 	if !e.request.scores(n) {
 		return
 	}
-	// A leaf scores its best term. A sum would count a word twice, and its rounding would depend on the order of the terms.
+	e.scoreLeaf(sheet, n, v, within)
+	for i, score := range sheet.leaf {
+		sheet.total[i] += float64(weight * score)
+	}
+	clear(sheet.leaf)
+}
+
+// addBestChild adds the highest score among the children of a union.
+func (e *execution) addBestChild(sheet *scoreSheet, n *node, v *view, within bitset, weight float64) {
+	docs := len(sheet.docs)
+	best, child := make([]float64, docs), &scoreSheet{docs: sheet.docs, total: make([]float64, docs), leaf: sheet.leaf}
+	e.hold(16 * docs)
+	defer e.hold(-16 * docs)
+	for i := 0; i < len(n.children) && e.err == nil; i++ {
+		clear(child.total)
+		e.addScores(child, n.children[i], v, within, weight)
+		for at, score := range child.total {
+			best[at] = max(best[at], score)
+		}
+	}
+	for at, score := range best {
+		sheet.total[at] += score
+	}
+}
+
+// scoreLeaf fills sheet.leaf. A leaf scores its best term: a sum would count a word twice, and its rounding would depend on the order of
+// the terms.
+func (e *execution) scoreLeaf(sheet *scoreSheet, n *node, v *view, within bitset) {
+	d, saturates, least := e.index.def, e.request.scorer == bm25, e.leastDocuments(n)
 	e.eachTerm(n, v, func(term string, list postingList) {
-		containing := float64(max(e.stats.terms[term], 1))
-		all := max(float64(e.stats.docs), containing)
-		idf, average := math.Log(1+(all-containing+0.5)/(containing+0.5)), float64(max(e.stats.words, 1))/all
+		idf, average := e.rarity(term, least)
 		at, frequency := 0, 0.0
 		list.each(within, func(doc, entry int) {
 			field := e.textID(list.place(entry))
@@ -130,20 +180,105 @@ func (e *execution) addScores(sheet *scoreSheet, n *node, v *view, within bitset
 					at += skipped
 				}
 			}
-			switch d := e.index.def; {
-			case n.tag:
+			if n.tag {
 				frequency = 1
-			case d.noFrequencies:
-				frequency = max(frequency, d.weights[field])
-			default:
-				frequency += d.weights[field]
+			} else {
+				frequency = d.withOccurrence(frequency, field)
 			}
-			saturation := float64(bm25K1 * (1 - bm25B + bm25B*float64(v.docs[doc].length)/average))
-			sheet.leaf[at] = max(sheet.leaf[at], idf*frequency*(bm25K1+1)/(frequency+saturation))
+			score := float64(idf * frequency)
+			if saturates {
+				saturation := float64(bm25K1 * (1 - bm25B + bm25B*float64(v.docs[doc].length)/average))
+				score = score * (bm25K1 + 1) / (frequency + saturation)
+			}
+			sheet.leaf[at] = max(sheet.leaf[at], score)
 		})
 	})
-	for i, score := range sheet.leaf {
-		sheet.total[i] += float64(weight * score)
+}
+
+// withOccurrence returns a term's frequency after one more occurrence in a text field.
+func (d *Definition) withOccurrence(frequency float64, textID uint64) float64 {
+	if d.noFrequencies {
+		return max(frequency, d.weights[textID])
 	}
-	clear(sheet.leaf)
+	return frequency + d.weights[textID]
+}
+
+// leastDocuments returns the number of documents that each term of a leaf counts as having at least. A rare synonym would otherwise
+// outrank the word that the user has typed.
+func (e *execution) leastDocuments(n *node) int {
+	least := 1
+	for i := 0; n.blended && e.request.NeedsStats() && i < len(n.terms); i++ {
+		least = max(least, e.stats.terms[n.terms[i]])
+	}
+	return least
+}
+
+// rarity returns the inverse document frequency of a term, and the mean length of the documents.
+func (e *execution) rarity(term string, least int) (idf, average float64) {
+	if !e.request.NeedsStats() {
+		return 1, 0
+	}
+	containing := float64(max(e.stats.terms[term], least))
+	all := max(float64(e.stats.docs), containing)
+	if e.request.scorer != bm25 {
+		return math.Logb(1 + all/containing), 0
+	}
+	return math.Log(1 + (all-containing+0.5)/(containing+0.5)), float64(max(e.stats.words, 1)) / all
+}
+
+// normalize divides the sums of TF-IDF by each document's norm, and by the distance between the words of the query.
+func (e *execution) normalize(sheet *scoreSheet, v *view, matches bitset) {
+	norms := e.normsOf(v)
+	for i, doc := range sheet.docs {
+		divisor := norms[doc].peak
+		if e.request.scorer == tfidfByLength {
+			divisor = norms[doc].length
+		}
+		if divisor > 0 { // a document without words can score by a tag
+			sheet.total[i] /= float64(divisor)
+		}
+	}
+	if n := e.request.root.joiningWords(); n != nil {
+		i := 0
+		e.eachWithPositions(n, v, matches, func(_ int, positions [][]int) {
+			sheet.total[i] /= spread(positions)
+			i++
+		})
+	}
+}
+
+// joiningWords returns the highest node that has several children with words, or nil.
+func (n *node) joiningWords() *node {
+	var only *node
+	for i := 0; n.kind != notNode && i < len(n.children); i++ {
+		hasWords := false
+		n.children[i].eachWord(func(*node) { hasWords = true })
+		if hasWords && only != nil {
+			return n
+		} else if hasWords {
+			only = n.children[i]
+		}
+	}
+	if only == nil {
+		return nil
+	}
+	return only.joiningWords()
+}
+
+// spread is the root of the sum of the squares of the least distances between neighboring lists, rounded down. It is at least 1.
+func spread(lists [][]int) float64 {
+	sum := 0.0
+	for i := 1; i < len(lists); i++ {
+		least := unlimited
+		for a, b := lists[i-1], lists[i]; len(a) > 0 && len(b) > 0; {
+			least = min(least, max(a[0]-b[0], b[0]-a[0]))
+			if a[0] < b[0] {
+				a = a[1:]
+			} else {
+				b = b[1:]
+			}
+		}
+		sum += float64(least * least)
+	}
+	return max(math.Floor(math.Sqrt(sum)), 1)
 }

@@ -44,6 +44,8 @@ type segment struct {
 	// postings has the occurrences of each term of a packed segment, and open those of any other.
 	postings blobs
 	open     *openPostings
+
+	norms *normCache
 }
 
 type docEntry struct {
@@ -183,7 +185,7 @@ type openList struct {
 func newSegment(d *Definition) *segment {
 	return &segment{
 		numbers: make([]numberColumn, fieldColumns+len(d.Fields)), sortKeys: make([]blobs, len(d.Fields)),
-		open: &openPostings{ids: map[string]int32{}},
+		open: &openPostings{ids: map[string]int32{}}, norms: new(normCache),
 	}
 }
 
@@ -325,7 +327,7 @@ func (s *segment) addTags(f *Field, v []byte) {
 }
 
 func (s *segment) addText(d *Definition, f *Field, lang *language, text []byte, position int) (words int) {
-	add := func(word []byte) {
+	add := func(word []byte, _, _ int) {
 		term, place := s.intern(wordTerm, word), uint64((position+words)<<d.fieldBits|f.textID)
 		s.post(term, place)
 		words++
@@ -344,7 +346,7 @@ func (s *segment) addText(d *Definition, f *Field, lang *language, text []byte, 
 		}
 	}
 	if len(text) == 0 && f.has(indexEmpty) {
-		add(nil)
+		add(nil, 0, 0)
 	}
 	d.eachWord(text, add)
 	return words

@@ -19,8 +19,10 @@ import (
 // shard is an index and the keys that it covers.
 type shard struct {
 	*Index
-	now int64
-	doc Document
+	now          int64
+	doc          Document
+	synonyms     Synonyms
+	dictionaries map[string]Dictionary
 
 	mu   sync.Mutex
 	data map[string]func() Source // guarded by mu
@@ -38,7 +40,7 @@ func argv(line string, more ...string) [][]byte {
 func newShard(t testing.TB, create string) *shard {
 	d, err := ParseCreate(argv(create))
 	require.NoError(t, err)
-	return &shard{Index: NewIndex(d), now: 1, data: map[string]func() Source{}}
+	return &shard{Index: NewIndex(d), now: 1, data: map[string]func() Source{}, dictionaries: map[string]Dictionary{}}
 }
 
 // hashOf returns a hash whose first field expires at fieldExpiry, unless that is 0.
@@ -103,10 +105,44 @@ func (s *shard) scope() Scope {
 
 // parse takes SEARCH or AGGREGATE in place of the name of the index.
 func (s *shard) parse(args [][]byte) (*Request, error) {
+	parse := ParseSearch
 	if len(args) > 0 && string(args[0]) == "AGGREGATE" {
-		return ParseAggregate(s.def, args)
+		parse = ParseAggregate
 	}
-	return ParseSearch(s.def, args)
+	r, err := parse(s.def, args)
+	if err != nil {
+		return nil, err
+	}
+	if options := s.synonyms.Options(r); options != nil {
+		return parse(s.def, slices.Concat(args[:2], options, args[2:]))
+	}
+	return r, nil
+}
+
+func (s *shard) spellcheck(t testing.TB, sc Scope, proto int, args [][]byte) (string, error) {
+	spelling, err := ParseSpelling(s.def, args)
+	if err != nil {
+		return "", err
+	}
+	stats, err := s.Spell(spelling, sc)
+	if err != nil {
+		return "", err
+	}
+	corrections, err := spelling.Correct(stats, func(name string) Dictionary { return s.dictionaries[name] }, sc)
+	if err != nil {
+		return "", err
+	}
+	return render(readReply(t, proto, corrections.Write)), nil
+}
+
+// explain joins the lines with slashes.
+func (s *shard) explain(sc Scope, args [][]byte) (string, error) {
+	r, err := s.parse(args)
+	if err != nil {
+		return "", err
+	}
+	text, err := r.Explain(s.def, sc)
+	return strings.ReplaceAll(strings.TrimSuffix(text, "\n"), "\n", "/"), err
 }
 
 func (s *shard) answer(sc Scope, args [][]byte) (*Answer, error) {

@@ -71,8 +71,13 @@ func parseLanguage(a *arguments) *language {
 // minStemBytes is the length from which a document's words are also indexed by their stems.
 const minStemBytes = 4
 
+// maxStemBytes is the length beyond which a word is its own stem.
+const maxStemBytes = 128
+
+// keepsInitial reports whether each word that starts with a byte has a stem that starts with it too.
+func (l *language) keepsInitial(c byte) bool { return c-'a' < 26 && l.name != "irish" }
+
 func (l *language) stem(word string) string {
-	const maxStemBytes = 128
 	if len(word) > maxStemBytes || !utf8.ValidString(word) {
 		return word
 	}
@@ -104,10 +109,10 @@ func appendFolded(dst, s []byte) []byte {
 
 func fold(s string) string { return string(appendFolded(nil, []byte(s))) }
 
-// eachWord visits the words of a text, unescaped and folded, without the stop words.
-func (d *Definition) eachWord(text []byte, visit func(word []byte)) {
+// eachWord visits the words of a text, unescaped and folded, without the stop words. start and end are offsets in the text.
+func (d *Definition) eachWord(text []byte, visit func(word []byte, start, end int)) {
 	raw, word := make([]byte, 0, 32), make([]byte, 0, 32)
-	for i := 0; i <= len(text); i++ {
+	for i, start := 0, 0; i <= len(text); i++ {
 		switch {
 		case i < len(text) && isWordByte(text[i]):
 			raw = append(raw, text[i])
@@ -117,8 +122,11 @@ func (d *Definition) eachWord(text []byte, visit func(word []byte)) {
 		case len(raw) > 0:
 			word, raw = appendFolded(word[:0], raw), raw[:0]
 			if !d.stopWords[string(word)] {
-				visit(word)
+				visit(word, start, i)
 			}
+			start = i + 1
+		default:
+			start = i + 1
 		}
 	}
 }

@@ -18,7 +18,7 @@ func DumpIndexes(ctx context.Context, c *session.Cluster) ([]byte, error) {
 	}
 	if err != nil {
 		return nil, err
-	} else if info.Number("search_number_of_indexes") == 0 {
+	} else if info.Number("search_number_of_indexes")+info.Number("search_number_of_dictionaries") == 0 {
 		return catalog.Catalog{}.Encode(), nil
 	}
 	reply, err := r.Call(ctx, session.ReplyTimeout, "FT._DUMP")
@@ -51,7 +51,7 @@ func SetSearchIndexes(ctx context.Context, c *session.Cluster, want catalog.Cata
 	if have == nil {
 		have = new(catalog.Catalog)
 	}
-	if err = ChangeIndexes(ctx, c, have.CommandsTo(want)...); want.Len() == 0 && Unavailable(err) {
+	if err = ChangeIndexes(ctx, c, have.CommandsTo(want)...); want.Empty() && Unavailable(err) {
 		return nil
 	}
 	return err
@@ -77,16 +77,19 @@ func planIndexes[R any](ctx context.Context, p *session.Plan[R], c *session.Clus
 			p.Warnf("the cluster's search indexes are not dropped: %v", err)
 		}
 	}
-	n := contents.Indexes.Len()
-	if n == 0 {
+	if contents.Indexes.Empty() {
 		return nil
+	}
+	what := fmt.Sprintf("%d search indexes", contents.Indexes.Len())
+	if n := contents.Indexes.Dictionaries(); n > 0 {
+		what += fmt.Sprintf(" and %d dictionaries", n)
 	}
 	err := ChangeIndexes(ctx, c, []string{"FT._RESTORE", "[]"}) // changes nothing
 	if Unavailable(err) {
-		p.Warnf("%d search indexes are not restored: %v", n, err)
+		p.Warnf("%s are not restored: %v", what, err)
 		contents.Indexes = catalog.Catalog{}
 		return nil
 	}
-	p.Stepf(">>> Create or replace %d search indexes.", n)
+	p.Stepf(">>> Create or replace %s.", what)
 	return err
 }

@@ -16,7 +16,9 @@ func DescribeSkipped(modules map[string]int64) (warnings []string) {
 		if keys := modules[module]; keys > 0 {
 			warnings = append(warnings, fmt.Sprintf("%d keys of module type %q are skipped", keys, module))
 		} else if module == "ft_index0" {
-			warnings = append(warnings, `the search indexes are skipped, because their format in the data of "ft_index0" is unknown`)
+			warnings = append(warnings, `search indexes or their synonyms are skipped, because the data of "ft_index0" has an unknown format or is too large`)
+		} else if module == "scdtype00" {
+			warnings = append(warnings, `search dictionaries are skipped, because the data of "scdtype00" has an unknown format or is too large`)
 		} else {
 			warnings = append(warnings, fmt.Sprintf("the auxiliary data of module type %q is skipped", module))
 		}

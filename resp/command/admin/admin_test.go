@@ -51,9 +51,10 @@ func (n *node) Set(params []admin.Param, loading, local bool) resp.Error {
 	n.note("set %v %v %v", params, loading, local)
 	return n.err
 }
-func (n *node) Rewrite() resp.Error     { n.note("rewrite"); return n.err }
-func (n *node) RewriteAll() resp.Error  { n.note("rewrite all"); return n.err }
-func (n *node) Secret(name string) bool { return name == "requirepass" }
+func (n *node) Rewrite() resp.Error           { n.note("rewrite"); return n.err }
+func (n *node) SearchDirective(string) string { return "" }
+func (n *node) RewriteAll() resp.Error        { n.note("rewrite all"); return n.err }
+func (n *node) Secret(name string) bool       { return name == "requirepass" }
 
 func (n *node) LastSave() int64            { return 1234 }
 func (n *node) Save(done func(resp.Error)) { n.note("save"); done(n.err) }

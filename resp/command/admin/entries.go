@@ -54,6 +54,7 @@ func Commands(d Deps) []command.Command {
 	entries := []command.Command{
 		f.commandEntry(),
 		f.configEntry(),
+		f.searchConfigEntry(),
 		f.debugEntry(),
 		f.memoryEntry(),
 		f.slowlogEntry(),

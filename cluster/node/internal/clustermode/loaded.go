@@ -22,8 +22,11 @@ func (c *Mode) CheckLoaded(loaded shard.Loaded, replayedSplitRule bool) error {
 		return nil
 	}
 	var lost []string
-	if count := c.Search.LoadedIndexes(); count > 0 {
+	if count := c.Search.Loaded().Len(); count > 0 {
 		lost = append(lost, fmt.Sprintf("its search indexes (%d)", count))
+	}
+	if count := c.Search.Loaded().Dictionaries(); count > 0 {
+		lost = append(lost, fmt.Sprintf("its search dictionaries (%d)", count))
 	}
 	if count, _, _ := c.Store.RulesAcrossSlots(time.Now().UnixMilli()); count > 0 || replayedSplitRule {
 		lost = append(lost, "the results of its compaction rules across slots")

@@ -16,7 +16,7 @@ import (
 // The file names of the modules whose commands are built in. A platform or version may follow, as in rejson.Linux-x86_64.2.8.so.
 const (
 	bloomModules = `(?i)^(lib)?(redis|re|valkey[-_]?)bloom([-.]|$)`
-	otherModules = `(?i)^(lib)?((redis|re|valkey[-_]?)?json|(redi|valkey[-_]?)?search|vset|vector-?sets?|valkeylua)([-.]|$)`
+	otherModules = `(?i)^(lib)?((redis|re|valkey[-_]?)?json|vset|vector-?sets?|valkeylua)([-.]|$)`
 )
 
 // bloomArguments maps the arguments of RedisBloom to directives. The module also accepts the names of directives.
@@ -26,6 +26,12 @@ var bloomArguments = map[string]string{"error_rate": "bf-error-rate", "initial_s
 func (c *Config) loadModule(v *Values, path string, args []string, in setting) error {
 	file := filepath.Base(path)
 	switch {
+	case searchModules.MatchString(file):
+		hasOthers, err := c.loadSearchModule(v, args, in)
+		if hasOthers {
+			c.Warnings = append(c.Warnings, fmt.Sprintf("WARNING: %s is built in, and its arguments have no effect, except DEFAULT_DIALECT and TIMEOUT", file))
+		}
+		return err
 	case regexp.MustCompile(otherModules).MatchString(file):
 		if len(args) > 0 {
 			c.Warnings = append(c.Warnings, fmt.Sprintf("WARNING: %s is built in, and its arguments have no effect", file))

@@ -52,6 +52,8 @@ func notInTheirs(name string) bool {
 	case "ts-retention-policy", "ts-duplicate-policy", "ts-chunk-size-bytes", "ts-encoding", "ts-compaction-policy",
 		"ts-ignore-max-time-diff", "ts-ignore-max-val-diff":
 		return true // of RedisTimeSeries
+	case "search-default-dialect", "search-timeout":
+		return true // of RediSearch
 	case "cluster-name", "requirepass-file", "requirepass-overlap", "aclfile-auto-reload":
 		return true
 	case "maxmemory-cache-databases", "maxmemory-cache-policy":

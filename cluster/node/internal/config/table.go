@@ -792,5 +792,5 @@ func directives() []*directive {
 		text("cluster-bus-secret", "", "", fixed|unlisted|secret, validBusSecret,
 			func(v *Values) *string { return &v.ClusterBusSecret },
 			"Secret of at least 16 characters that all nodes share, for cluster-bus-auth hmac. If it is empty, the bus relies on client passwords."),
-	}, slices.Concat(filterDirectives(), seriesDirectives(), ignoredLaterDirectives())...)
+	}, slices.Concat(filterDirectives(), seriesDirectives(), searchDirectives(), ignoredLaterDirectives())...)
 }

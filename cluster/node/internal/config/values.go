@@ -165,6 +165,9 @@ type Values struct {
 	SeriesCompactionPolicy        string
 	seriesProtocol                string
 	seriesTopologyEvents          bool
+	SearchDialect                 int64
+	SearchTimeout                 int64
+	ignoredSearch                 [len(ignoredSearchOptions)]string
 	StreamIdmpDuration            int64
 	StreamIdmpMaxSize             int64
 	HLLSparseMaxBytes             int64

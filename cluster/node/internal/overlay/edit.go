@@ -115,8 +115,8 @@ func (o *Overlay) SharedPart(s shared.State, c Call) (Call, bool) {
 // from its value on this node. REQUIRES: c comes from Begin.
 func (o *Overlay) Edit(d *shared.Draft, c Call, out *resp.Writer) {
 	switch name := c.Cmd.FullName(); name {
-	case "CONFIG|SET":
-		if err := o.editSettings(d, c.Params()); err != "" {
+	case "CONFIG|SET", "FT.CONFIG|SET":
+		if err := o.editConfig(d, c); err != "" {
 			out.Error(err)
 		} else {
 			out.OK()
@@ -200,6 +200,18 @@ func (o *Overlay) editUsers(d *shared.Draft, c Call, out *resp.Writer) {
 		}
 		d.Set(shared.User, name, rules)
 	}
+}
+
+// editConfig writes CONFIG SET or FT.CONFIG SET to a draft.
+func (o *Overlay) editConfig(d *shared.Draft, c Call) resp.Error {
+	if c.Cmd.FullName() == "CONFIG|SET" {
+		return o.editSettings(d, c.Params())
+	}
+	params, err := admin.SearchParams(o.cfg, c.Argv)
+	if err != "" {
+		return err
+	}
+	return o.editSettings(d, params)
 }
 
 // editSettings writes a client's CONFIG SET to a draft.

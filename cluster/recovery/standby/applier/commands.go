@@ -131,7 +131,7 @@ func (s *Service) swap(next standby.Role) ([]byte, error) {
 func (s *Service) setIndexes(b *standby.Batch, definitions []byte) error {
 	if indexes, err := catalog.Decode(definitions); err != nil {
 		return resp.Errorf("ERR %v", err)
-	} else if indexes.Len() == 0 {
+	} else if indexes.Empty() {
 		definitions = nil
 	}
 	outcome := s.deps.Change(s.lifetime, func(d *shared.Draft) []byte {
