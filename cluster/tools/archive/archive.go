@@ -75,7 +75,7 @@ type Contents struct {
 	shards   []shardContents
 	occupied slot.Set     // the slots that have keys
 	sizedBy  *slot.Groups // the groups of SlotBytes
-	// byDatabase divides SlotBytes and SlotSavings by database, without the fixed cost of a slot.
+	// byDatabase divides SlotBytes and SlotSavings by database and blessing, without the fixed cost of a slot.
 	byDatabase map[databaseSlot]keySizes
 	// selected, if set, limits the keys to restore; see KeysOf.
 	selected func(key []byte) bool

@@ -13,8 +13,9 @@ import (
 )
 
 type databaseSlot struct {
-	db   int
-	slot slot.Slot
+	db      int
+	slot    slot.Slot
+	blessed bool
 }
 
 // keySizes has the sums of Footprint and Saving for some keys, and the stored size of the largest.
@@ -28,7 +29,8 @@ func (c *Contents) IntoDatabase(db int) {
 	c.into, c.Databases, c.IndexBytes = &db, map[int]bool{db: true}, nil
 }
 
-// WithoutDatabases returns a copy of c whose EachKey and sizes leave out some databases. Its counts of keys are those of c.
+// WithoutDatabases returns a copy of c whose EachKey and sizes leave out some databases, except for their blessed keys.
+// Its counts of keys are those of c.
 func (c *Contents) WithoutDatabases(omit store.DatabaseSet) *Contents {
 	kept := map[int]bool{}
 	for db := range c.Databases {
@@ -45,7 +47,7 @@ func (c *Contents) WithoutDatabases(omit store.DatabaseSet) *Contents {
 		rules: c.rules, skipped: c.skipped,
 	}
 	for place, sizes := range c.byDatabase {
-		if kept[place.db] {
+		if kept[place.db] || place.blessed {
 			part.addToSlot(place.slot, sizes)
 		}
 	}
@@ -58,7 +60,7 @@ func (c *Contents) mapDatabases(visit func(slot.Slot, *rdb.Record) error) func(s
 		if c.into != nil {
 			rec.DB = *c.into
 		}
-		if c.omitted.Has(rec.DB) {
+		if c.omitted.Has(rec.DB) && !rec.Blessed {
 			return nil
 		}
 		return visit(at, rec)

@@ -25,7 +25,7 @@ func (c *Contents) addSize(at slot.Slot, rec *rdb.Record, nowMs int64) {
 		if c.byDatabase == nil {
 			c.byDatabase = map[databaseSlot]keySizes{}
 		}
-		place := databaseSlot{rec.DB, at}
+		place := databaseSlot{rec.DB, at, rec.Blessed}
 		before := c.byDatabase[place]
 		c.byDatabase[place] = keySizes{before.bytes + added.bytes, before.savings + added.savings, max(before.largest, added.largest)}
 	}

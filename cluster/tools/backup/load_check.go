@@ -41,7 +41,7 @@ type LoadCheck struct {
 	// overdrawing is the backup if its load uses an overdraft.
 	overdrawing *archive.Contents
 	replays     bool // a log follows the keys; see beginReplay
-	// protected, if set, returns the check for the keys outside a primary's cache databases, or nil if that primary must not evict.
+	// protected, if set, returns the check for the keys that a primary's cache databases cannot evict, or nil if that primary must not evict.
 	protected func(caches store.DatabaseSet) (*LoadCheck, error)
 
 	overwrittenBytes []int64 // the result of overwritten, once Run has needed it
@@ -215,7 +215,7 @@ const (
 	partialAdvice  = "If the other slots are all that you need, add --allow-partial."
 	capacityAdvice = "Raise maxmemory or add shards; the backup of a full cluster needs a little more than that cluster had. " +
 		"If the estimate is wrong, or to restore a cache that may evict, add --ignore-capacity."
-	protectedAdvice = "Those figures cover only the keys outside the cache databases, and assume that the caches are evicted. " +
+	protectedAdvice = "Those figures cover only the keys outside the cache databases and blessed keys, and assume that the caches are evicted. " +
 		"Raise maxmemory or add shards. If the estimate is wrong, add --ignore-capacity."
 	replayAdvice      = "A node cannot evict while it replays a log, so the cache databases must fit too. Raise maxmemory for the restore."
 	compressionAdvice = "The source compressed its values. First run CONFIG SET value-compression yes on the endpoint, or on every node."

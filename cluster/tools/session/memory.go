@@ -18,6 +18,7 @@ func (v Vitals) Memory() capacity.Node {
 	switch policy := v["maxmemory_policy"]; {
 	case v.CacheDatabases() != "":
 		n.Evictable = min(v.Number("mem_cache_databases"), v.DataBytes())
+		return n // the node has left out its blessed keys
 	case strings.HasPrefix(policy, "allkeys"):
 		n.Evictable = v.DataBytes()
 	case strings.HasPrefix(policy, "volatile"):
@@ -26,6 +27,10 @@ func (v Vitals) Memory() capacity.Node {
 			volatile, _ := strconv.ParseFloat(Attribute(v["db"+strconv.Itoa(db)], "expires"), 64)
 			n.Evictable += int64(float64(v.DataBytes()) * volatile / float64(max(keys, 1)))
 		}
+	}
+	if _, keys := Keyspace(v); keys > 0 { // assumes that blessed keys have the mean size, and that the policy covers them
+		blessed := float64(v.DataBytes()) * float64(v.Number("blessed_keys")) / float64(keys)
+		n.Evictable = max(n.Evictable-int64(blessed), 0)
 	}
 	return n
 }
