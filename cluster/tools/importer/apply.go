@@ -176,6 +176,9 @@ func (f *follower) recopy(ctx context.Context) error {
 	if f.exceptions.Advance(f.pos.Offset) > maxAheadBytes {
 		return session.Errorf("Import when the source has fewer writes.", "the import is too far behind %s", f.status.Addr)
 	}
+	if refusal := f.source.blessings.refusal; refusal != nil && f.replayer.Blessings { // a copy may have lost the flag
+		return session.Errorf("Grant +bless|get to the source's user.", "%s has blessed keys, but refuses BLESS GET: %v", f.status.Addr, refusal)
+	}
 	return f.altered.checkLimit(f.maxAltered)
 }
 

@@ -75,7 +75,7 @@ func (f *follower) Connect(ctx context.Context) (*client.Client, error) {
 		return nil, err
 	}
 	f.table, f.modules = split.NewTable(commands), replay.NewModules(server)
-	_, f.source.mayBless = f.table["BLESS|GET"]
+	_, f.source.blessings.known = f.table["BLESS|GET"]
 	if f.syncStamp, err = f.source.snapshotStamp(ctx); err != nil {
 		return nil, err
 	}

@@ -36,8 +36,9 @@ type sourceShard struct {
 	hasSeries bool  // surveyRules has found one
 	// foreignSeries is set if the source's time series have a format that cannot be loaded.
 	foreignSeries bool
-	// mayBless is set if the source has BLESS GET, until it has refused that command. readsBlessings is set once it has answered it.
-	mayBless, readsBlessings bool
+
+	hasBlessedKeys bool // when the import was planned
+	blessings      blessingReader
 
 	primary *session.Remote
 	locator follow.Locator
@@ -141,6 +142,7 @@ func (s *sourceShard) preflight(ctx context.Context) (keys int64, err error) {
 		return 0, session.Errorf("Name the primary with --from.", "it is a replica of %s", follow.PrimaryOf(info))
 	}
 	s.databases, keys = session.Keyspace(info)
+	s.hasBlessedKeys = session.Vitals(info).Number("blessed_keys") > 0
 	_, err = s.head(ctx)
 	return keys, err
 }
@@ -220,7 +222,7 @@ func (s *sourceShard) fetch(ctx context.Context, keys []replay.Key, visit func(k
 	keys = firstBatch(keys)
 	sizes, err := s.sizes(ctx, keys)
 	if err == nil {
-		err = s.tryBless(ctx, keys[0])
+		err = s.blessings.probe(ctx, s.primary, keys[0])
 	}
 	if err != nil {
 		return 0, err
@@ -233,10 +235,7 @@ func (s *sourceShard) fetch(ctx context.Context, keys []replay.Key, visit func(k
 		}
 		total += sizes[n]
 		commands = append(commands, [][]string{{"MULTI"}, {read, keys[n].Name}, {"PEXPIRETIME", keys[n].Name}, {"ROLE"}}...)
-		if s.readsBlessings {
-			commands = append(commands, []string{"BLESS", "GET", keys[n].Name})
-		}
-		commands = append(commands, []string{"EXEC"})
+		commands = append(s.blessings.appendReads(commands, keys[n]), []string{"EXEC"})
 	}
 	replies, err := s.ask(ctx, keys[0].DB, commands)
 	if err != nil {
@@ -256,26 +255,10 @@ func (s *sourceShard) fetch(ctx context.Context, keys []replay.Key, visit func(k
 		if err = s.tolerate(err); err != nil {
 			return 0, err
 		}
-		if rec != nil && len(exec) > 3 {
-			rec.Blessed = len(exec[3].Elems) > 0
-		}
+		setBlessing(rec, exec[3:], 0)
 		visit(key, rec, exec[2].Elems[1].Int)
 	}
 	return n, nil
-}
-
-// tryBless finds out once whether the source answers BLESS GET, because a refusal would fail the transactions of fetch.
-func (s *sourceShard) tryBless(ctx context.Context, key replay.Key) error {
-	if !s.mayBless || s.readsBlessings {
-		return nil
-	}
-	replies, err := s.primary.ExchangeIn(ctx, key.DB, session.ReplyTimeout, []string{"BLESS", "GET", key.Name})
-	if err == nil {
-		refusal := replies[0].Err()
-		s.readsBlessings = refusal == nil || errors.Is(refusal, resp.ErrNoSuchKey)
-		s.mayBless = s.readsBlessings
-	}
-	return err
 }
 
 var errNotPrimary = errors.New("it is no longer a primary")

@@ -103,6 +103,9 @@ func linkedReads(key string) [][]string {
 // fetchLinked is fetch for groups of keys with rules, each of which it reads at one offset. The groups are ordered by database.
 func (s *sourceShard) fetchLinked(ctx context.Context, groups [][]replay.Key, visit func(keys []linkedKey, offset int64)) (n int, err error) {
 	groups, err = s.firstGroups(ctx, groups)
+	if err == nil {
+		err = s.blessings.probe(ctx, s.primary, groups[0][0])
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -113,6 +116,7 @@ func (s *sourceShard) fetchLinked(ctx context.Context, groups [][]replay.Key, vi
 		for _, key := range group {
 			commands = append(commands, linkedReads(key.Name)...)
 		}
+		commands = s.blessings.appendReads(commands, group...)
 		ends = append(ends, len(commands))
 		commands = append(commands, []string{"EXEC"})
 	}
@@ -123,7 +127,7 @@ func (s *sourceShard) fetchLinked(ctx context.Context, groups [][]replay.Key, vi
 	reads := len(linkedReads(""))
 	for i, group := range groups {
 		exec := replies[ends[i]].Elems
-		if len(exec) != 1+reads*len(group) || len(exec[0].Elems) < 2 || exec[0].Elems[0].Text() != "master" {
+		if len(exec) < 1+reads*len(group) || len(exec[0].Elems) < 2 || exec[0].Elems[0].Text() != "master" {
 			return 0, errNotPrimary
 		}
 		keys := make([]linkedKey, len(group))
@@ -136,6 +140,7 @@ func (s *sourceShard) fetchLinked(ctx context.Context, groups [][]replay.Key, vi
 			if err := session.FirstError(r[:reads]); err != nil && seriesrules.SeriesOf(rec) != nil {
 				return 0, session.Errorf("", "the rules of the time series %.100q cannot be read: %v", key.Name, err)
 			}
+			setBlessing(rec, exec[1+reads*len(group):], j)
 			keys[j] = linkedKey{key, rec, seriesrules.ParseLinks(r[2], r[3])}
 		}
 		visit(keys, exec[0].Elems[1].Int)
