@@ -60,20 +60,21 @@ func TestImportNeverDropsABlessing(t *testing.T) {
 	mustLines(from, "ACL SETUSER importer +bless|get", "BLESS SET {t}raw NO-EVICT")
 	im = startImport(to, source, append(login, "--flush")...)
 	im.await("Ready")
-	to.redisCLI(0, "TS.ADD {t}raw 1 1\n") // the verification copies both series again
+	require.Equal(t, "1", askOwner(to, "TS.ADD", "{t}raw", 1, 1)) // the verification copies both series again
 	mustLines(from, "SUNIONSTORE union a")
 	im.verifyAndCutOver()
-	require.Equal(t, "[NO-EVICT] [NO-EVICT] []", strings.Join([]string{
-		blessingIn(to, "union"), blessingIn(to, "{t}raw"), blessingIn(to, "{t}sums"),
-	}, " "))
+	for key, want := range map[string]string{"union": "[NO-EVICT]", "{t}raw": "[NO-EVICT]", "{t}sums": "[]"} {
+		require.Equal(t, want, askOwner(to, "BLESS", "GET", key), key)
+	}
 }
 
-// blessingIn returns the reply to BLESS GET from the node that has the key.
-func blessingIn(g *grid, key string) string {
+// askOwner returns the reply of the first node that does not redirect the command.
+func askOwner(g *grid, argv ...any) (reply string) {
 	for _, n := range g.Nodes {
-		if reply := n.Do("BLESS", "GET", key); !strings.HasPrefix(reply, "-MOVED") {
-			return reply
+		reply = n.Do(argv...)
+		if !strings.HasPrefix(reply, "-MOVED") {
+			break
 		}
 	}
-	return "no owner"
+	return reply
 }

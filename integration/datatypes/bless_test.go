@@ -3,11 +3,14 @@
 package datatypes
 
 import (
+	"bufio"
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -125,4 +128,33 @@ func TestConditionsOfExecOnTheEndpoint(t *testing.T) {
 	e.Client.Username, e.Client.Password = "app", "app"
 	require.Regexp(t, "^-EXECABORT.*NOPERM", exec(e, "{b}n", "IFEQ {a}version 7"))
 	require.Equal(t, "[2]", exec(e, "{b}n", "XX {b}n"))
+}
+
+func TestValkeyReplicaGetsTheVersionThatHoldsTheData(t *testing.T) {
+	t.Parallel()
+	n := proc.NewNode(t, "--save", "", "--repl-diskless-sync-delay", "0").Start()
+	header := func() string {
+		conn, err := net.Dial("tcp", n.Addr())
+		require.NoError(t, err)
+		defer conn.Close()
+		require.NoError(t, conn.SetDeadline(time.Now().Add(proc.Patience)))
+		in := bufio.NewReader(conn)
+		for _, step := range [][2]string{{"REPLCONF capa eof version 9.2.0", "+OK"}, {"PSYNC ? -1", "$"}} {
+			_, err = fmt.Fprintf(conn, "%s\r\n", step[0])
+			for line := ""; err == nil && !strings.HasPrefix(line, step[1]); {
+				line, err = in.ReadString('\n')
+			}
+			require.NoError(t, err)
+		}
+		magic, err := in.Peek(len("REDIS0017"))
+		require.NoError(t, err)
+		return string(magic)
+	}
+	n.Must("SADD", "set", "m")
+	n.Must("BLESS", "SET", "set", "NO-EVICT")
+	require.Equal(t, "REDIS0017", header())
+	n.Must("BLESS", "CLEAR", "set", "NO-EVICT")
+	require.Equal(t, "VALKEY080", header())
+	n.Must("SEXPIRE", "set", 9999, "MEMBERS", 1, "m")
+	require.Equal(t, "REDIS0017", header())
 }

@@ -82,7 +82,7 @@ func (l *Loader) AdoptedValkey() bool { return l.valkey.Load() }
 // keeps the version that both Redis and Valkey read.
 func (o *StreamOptions) useDialect(valkey func() bool, content store.Content) {
 	o.Info.ValkeyDialect = valkey != nil && valkey()
-	o.Valkey = o.Info.ValkeyDialect && content == store.ExpiringFields // Valkey's format cannot hold the other kinds
+	o.Valkey = o.Info.ValkeyDialect && content&store.ExpiringFields != 0
 }
 
 // versionFor returns the oldest RDB version that can hold content.

@@ -582,8 +582,10 @@ func WriteStream(ctx context.Context, dst io.Writer, snap *snapshot.Snapshot, in
 }
 
 func writeRDB(ctx context.Context, out io.Writer, snap *snapshot.Snapshot, in *snapshot.Stream, o StreamOptions) (int64, error) {
-	w := rdb.NewWriter(out, rdb.WriterOptions{Compress: o.Compress, NoChecksum: !o.Checksum, Valkey: o.Valkey})
 	o.Info.Version = versionFor(snap.Content())
+	// Valkey's format cannot hold the data of Redis 8.12. Valkey refuses that version before it discards its own keys.
+	valkey := o.Valkey && o.Info.Version < rdb.VersionRedis812
+	w := rdb.NewWriter(out, rdb.WriterOptions{Compress: o.Compress, NoChecksum: !o.Checksum, Valkey: valkey})
 	w.Begin(o.Info)
 	for _, code := range o.Libraries {
 		w.Function(code)
