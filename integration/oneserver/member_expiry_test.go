@@ -3,6 +3,7 @@
 package oneserver
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -45,4 +46,36 @@ func TestExpiringMembersNeedThisReleaseOnAllNodes(t *testing.T) {
 	}
 	require.Equal(t, "1", c.at(0).Do("SADD", "a", "x"))
 	require.Equal(t, "1", c.at(0).Do("SMOVE", "a", "b", "x"))
+}
+
+func TestRestoreDeletesNothingIfAMemberLacksThisRelease(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 0)
+	backUp := func() string {
+		dir := filepath.Join(t.TempDir(), "backup")
+		c.Tool("backup", c.Nodes[0].Addr(), dir)
+		return dir
+	}
+	c.at(0).Must("SET", "a", "old")
+	plain := backUp()
+	c.at(0).Must("SADDEX", "b", "EX", 9999, "MEMBERS", 1, "x")
+	expiring := backUp()
+	c.at(0).Must("DEL", "b")
+	c.at(0).Must("SET", "a", "new")
+	c.at(0).Must("BLESS", "SET", "a", "NO-EVICT")
+	blessed := backUp()
+
+	current := c.Program
+	c.Program = proc.PreviousRelease(t)
+	c.Join(c.newNode().Start(), c.Nodes[0])
+	c.Program = current
+	c.AwaitAll("the level", func(n *proc.Node) bool { return n.ClusterInfo("cluster_feature_level") == "5" })
+	restore := func(dir, flag string) string {
+		return c.ToolFails("restore", c.Nodes[0].Addr(), dir, "--flush", "--undo-dir", t.TempDir(), flag)
+	}
+	require.Contains(t, restore(expiring, "--dry-run"), "the backup has blessed keys or expiring set members")
+	require.Contains(t, restore(blessed, "--yes"), "the backup has blessed keys or expiring set members")
+	require.Contains(t, restore(plain, "--yes"), "the copy for a rollback has blessed keys")
+	require.Equal(t, "new", c.at(0).Do("GET", "a"))
+	require.Contains(t, c.at(0).Do("BLESS", "SCAN", 0, "NO-EVICT"), "needs a release after")
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/endpoint/scancursor"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/store/feature"
 	"github.com/sextantdb/sextant/store/value"
 )
 
@@ -71,6 +72,9 @@ func (g GroupCommits) scan(ctx context.Context, c *endpoint.Client, u *endpoint.
 	argv := u.Commands[0].Argv
 	var filter [][]byte
 	if u.Commands[0].Cmd.FullName() == "BLESS|SCAN" {
+		if !c.View().Supports(feature.Release012) {
+			return command.ErrFeatureLevel
+		}
 		count, refusal := command.BlessScanCount(argv)
 		if refusal != "" {
 			return refusal

@@ -20,6 +20,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/shard/keygroup"
 	"github.com/sextantdb/sextant/cluster/tools/follow/replay"
 	"github.com/sextantdb/sextant/store"
+	"github.com/sextantdb/sextant/store/feature"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
 )
@@ -48,9 +49,10 @@ type Contents struct {
 	Databases map[int]bool // those with keys to restore
 	Libraries map[string]string
 	Shared    []Item
-	KeyGroups *slot.Groups // the newest in any file
-	Conflicts []string     // libraries whose code differs between shards; the first shard's is kept
-	Unchecked []string     // files that have no checksum at all
+	KeyGroups *slot.Groups  // the newest in any file
+	Level     feature.Level // that the keys need, or 0 if any release can store them
+	Conflicts []string      // libraries whose code differs between shards; the first shard's is kept
+	Unchecked []string      // files that have no checksum at all
 	// Warnings has the distinct warnings of the files' readers, such as one for a newer RDB version.
 	Warnings []string
 	// Indexes has the search indexes of all files, and SkippedIndexes names those that cannot be restored.
@@ -154,6 +156,7 @@ func (a *Archive) survey(ctx context.Context) (*Contents, error) {
 				c.occupied.Add(at)
 				c.SlotKeys[at]++
 				c.addSize(at, rec, now)
+				c.noteLevel(rec)
 				c.Largest = max(c.Largest, rec.Size)
 			case rec.Kind == rdb.KindFunction:
 				c.addLibrary(string(rec.Text))
@@ -205,6 +208,12 @@ func CountModules(modules map[string]int64) func(rdb.ModuleData) {
 			keys++
 		}
 		modules[m.Module] = keys
+	}
+}
+
+func (c *Contents) noteLevel(rec *rdb.Record) {
+	if rec.Blessed || rec.Value.TimedMembers() {
+		c.Level = feature.Release012
 	}
 }
 
@@ -293,6 +302,7 @@ func (c *Contents) KeysOf(ctx context.Context, slots slot.Set, groups *slot.Grou
 		part.Keys++
 		part.Databases[rec.DB] = true
 		part.addSize(groups.Of(rec.Key), rec, now)
+		part.noteLevel(rec)
 		return nil
 	})
 }

@@ -325,6 +325,9 @@ func PreflightRestore(ctx context.Context, o RestoreOptions, c *session.Cluster,
 	if err := o.checkPermissions(ctx, c, contents, keys); err != nil {
 		return 0, nil, err
 	}
+	if err := CheckLevel(ctx, c, contents.Level, "the backup"); err != nil {
+		return 0, nil, err
+	}
 	if err := o.checkProtectedKeys(ctx, c, contents.Shared); err != nil {
 		return 0, nil, err
 	}

@@ -173,6 +173,10 @@ func saveUndo(ctx context.Context, s *session.Session, c *session.Cluster, o Loa
 		u.Discard()
 		return nil, session.Errorf(undoAdvice, "the cluster's current data cannot be saved: %v", err)
 	}
+	if err := CheckLevel(ctx, c, u.saved.Level, "the copy for a rollback"); err != nil {
+		u.Discard()
+		return nil, err
+	}
 	if s.UndoSaved != nil {
 		s.UndoSaved(c.Entry.Addr, u.path())
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/cluster/tools/plural"
 	"github.com/sextantdb/sextant/cluster/tools/session"
+	"github.com/sextantdb/sextant/store/feature"
 )
 
 const (
@@ -165,6 +166,11 @@ func PlanImport(ctx context.Context, opts session.Options, addr, from string, o 
 	for _, source := range im.sources {
 		if err := session.OnAll(targets, func(_ int, r *session.Remote) error { return r.CheckDatabases(ctx, source.databases...) }); err != nil {
 			return nil, session.Errorf("Nothing was changed.", "the source cannot be imported: %v", err)
+		}
+	}
+	if slices.ContainsFunc(im.sources, func(source *sourceShard) bool { return source.hasBlessedKeys }) {
+		if err := backup.CheckLevel(ctx, im.target, feature.Release012, "the source"); err != nil {
+			return nil, err
 		}
 	}
 	if o.CheckValues {
