@@ -30,6 +30,7 @@ func (s *Store) checkLocked(st *stripe) {
 			values++
 			must(int(get64(b, off+8)) <= len(st.values.bytes(get64(b, off))), "the value of %q exceeds its block", key)
 		}
+		must(entryType(b) < value.FirstExtended || entryFlags(b)&flagObject != 0, "key %q has an extended type but no object", key)
 		must(entryFlags(b)&flagCompressed == 0 || value.Compressible(entryType(b), entryEnc(b)) && !edited(b),
 			"key %q must not be compressed", key)
 		entries++

@@ -12,7 +12,7 @@ import (
 
 // An entry is one block of the stripe's entries heap:
 //
-//	0      type, 4 bits, and encoding, 4 bits
+//	0      type and encoding; see kindOf
 //	1      flags
 //	2..4   LRU/LFU clock, 24 bits
 //	5      length of the key, if it is below 256 (flagLongKey)
@@ -66,9 +66,31 @@ func put16(b block, i int, v uint16) {
 	binary.LittleEndian.PutUint16((*[2]byte)(unsafe.Add(b, i))[:], v)
 }
 
-func entryType(b block) value.Type    { return value.Type(*at8(b, 0) >> 4) }
+// kindOf returns the first byte of an entry: the type in the high four bits and the encoding in the low four, or else
+// value.ExtendedMark and the number of an extended type.
+func kindOf(typ value.Type, enc value.Encoding) uint8 {
+	if typ >= value.FirstExtended {
+		return uint8(value.ExtendedMark)<<4 | uint8(typ-value.FirstExtended)
+	}
+	return uint8(typ)<<4 | uint8(enc)
+}
+
+// typeOfKind inverts kindOf without a branch. Immutable.
+var typeOfKind = func() (table [256]value.Type) {
+	for kind := range table {
+		table[kind] = value.Type(kind >> 4)
+		if table[kind] == value.ExtendedMark {
+			table[kind] = value.FirstExtended + value.Type(kind&15)
+		}
+	}
+	return table
+}()
+
+func entryType(b block) value.Type { return typeOfKind[*at8(b, 0)] }
+func entryFlags(b block) uint8     { return *at8(b, 1) }
+
+// entryEnc is the encoding of a payload. It means nothing for an Object.
 func entryEnc(b block) value.Encoding { return value.Encoding(*at8(b, 0) & 15) }
-func entryFlags(b block) uint8        { return *at8(b, 1) }
 
 func entryClock(b block) uint32 { return get32(b, 1) >> 8 }
 func setEntryClock(b block, c uint32) {
@@ -149,7 +171,7 @@ func (sh *shape) write(b block, key []byte, clock uint32, mark uint8) []byte {
 	}
 	dst := span(b, off, len(key)+sh.inline)
 	copy(dst, key) // before the header, which a shorter one may have left the key in
-	*at8(b, 0) = uint8(sh.typ)<<4 | uint8(sh.enc)
+	*at8(b, 0) = kindOf(sh.typ, sh.enc)
 	*at8(b, 1) = flags
 	setEntryClock(b, clock)
 	off = entryHeader

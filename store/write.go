@@ -420,7 +420,7 @@ func (t *Txn) stretch(p *place, n int) []byte {
 			st.values.grow(r, old, room(n))
 		}
 		put64(b, off+8, uint64(n))
-		*at8(b, 0) = uint8(value.String)<<4 | uint8(value.Raw)
+		*at8(b, 0) = kindOf(value.String, value.Raw)
 		return st.values.bytes(r)[:n:n]
 	}
 	var digits [20]byte

@@ -29,6 +29,7 @@ var inexactTypes = [...]struct {
 	{value.TopK, "TOPK.", "their counters decay at random"},
 	{value.TDigest, "TDIGEST.", "Redis also merges their centroids during reads"},
 	{value.TimeSeries, "", "Redis replicates TS.INCRBY and TS.DECRBY without their time, and new series without its ts-* defaults"},
+	{value.Suggestions, "FT.SUGADD", "Redis alters characters above U+FFFF, and before 8.10 it ignores a score of 0"},
 }
 
 // isUntimedIncrement recognizes the commands for which a replica uses its own clock.

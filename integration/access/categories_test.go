@@ -61,7 +61,8 @@ var additional = map[bool]string{
 		sharedstate|help sunioncard tdigest.loadchunk topk.loadchunk vloadchunk xpeekgroup ts.add ts.alter ts.create ts.createrule ts.decrby ts.del
 		ts.deleterule ts.get ts.incrby ts.info ts.loadchunk ts.madd ts.mget ts.mrange ts.mrevrange ts.queryindex ts.range ts.revrange
 		timeseries.refreshcluster bitrangeintarray bless bless|check bless|get bless|scan bzmove zmove zmovemember
-		bitconvert bitroarop saddex sexpire sexpireat sexpiretime spersist spexpire spexpireat spexpiretime spttl sttl`,
+		bitconvert bitroarop saddex sexpire sexpireat sexpiretime spersist spexpire spexpireat spexpiretime spttl sttl
+		ft.sugadd ft.sugdel ft.sugget ft.suglen ft._sugrange`,
 }
 
 // recordedTraits returns the flags and @categories of Redis's commands by name.

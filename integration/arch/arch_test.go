@@ -33,7 +33,7 @@ var pure = strings.Fields(`
 	cluster/tools/manage cluster/sentinel cluster/sim cluster/topology resp resp/command resp/command/dist resp/command/expr
 	resp/command/internal/keysort resp/command/internal/vectorset/filter resp/command/internal/work resp/glob resp/internal/compactmap
 	resp/internal/balance resp/internal/housekeep resp/internal/prefixmap resp/internal/proxyheader resp/lua/internal/libm resp/lua/lib resp/lua/vm store/internal/jsondoc
-	store/feature store/internal/keyset store/internal/sparse store/slot store/value store/value/internal/grisu store/value/internal/intset
+	store/feature store/internal/keyset store/internal/sparse store/internal/suggest store/slot store/value store/value/internal/grisu store/value/internal/intset
 	store/value/internal/listpack store/value/internal/quicklist store/value/internal/sorted store/value/internal/stream
 	store/value/internal/vector`)
 

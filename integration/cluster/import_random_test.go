@@ -42,6 +42,7 @@ var writesOfEveryType = slices.Concat(importWrites, []string{
 	"DEL @bf @cf;BF.ADD @bf #;CF.ADD @cf #",
 	"CMS.INITBYDIM @cms 9 2", "CMS.INCRBY @cms # 2", "TOPK.RESERVE @top 3", "TOPK.ADD @top #", "TDIGEST.CREATE @td", "TDIGEST.ADD @td #",
 	"TS.ADD {@}ts # # ON_DUPLICATE SUM", "TS.CREATE {@}tsd", "TS.CREATERULE {@}ts {@}tsd AGGREGATION sum 4", "TS.INCRBY @tsn #",
+	"FT.SUGADD @sug s# # INCR", "FT.SUGADD @sug S# 1 PAYLOAD #", "FT.SUGADD @sug 😀# 0", "FT.SUGDEL @sug s#",
 })
 
 // typeReads has the commands that return a value, except for what contentsOf reads itself. @ stands for the key.
@@ -49,6 +50,7 @@ var typeReads = map[string][]string{
 	"string": {"GET @"}, "list": {"LRANGE @ 0 -1"}, "stream": {"XRANGE @ - +", "XPENDING @ g"}, "array": {"ARSCAN @ 0 1000000", "ARNEXT @"},
 	"ReJSON-RL": {"JSON.GET @"}, "MBbloom--": {"DUMP @"}, "MBbloomCF": {"DUMP @"}, "CMSk-TYPE": {"DUMP @"},
 	"TopK-TYPE": {"TOPK.LIST @ WITHCOUNT"}, "TDIS-TYPE": {"TDIGEST.QUANTILE @ 0 0.3 0.5 0.9 1"}, "TSDB-TYPE": {"TS.RANGE @ - + LATEST"},
+	"trietype0": {"FT._SUGRANGE @ 0 -1"},
 }
 
 // disguise returns the address of a proxy that hides Sextant's name in INFO, so that the import accepts it as a source. It also replaces

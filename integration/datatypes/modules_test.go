@@ -1,6 +1,7 @@
 package datatypes
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -17,6 +18,7 @@ func TestClientsCanProbeForModules(t *testing.T) {
 	require.Contains(t, n.Must("COMMAND", "LIST", "FILTERBY", "MODULE", "ReJSON"), "json.set")
 	require.Contains(t, n.Must("ACL", "CAT", "json"), "json.set")
 	require.Contains(t, n.Must("MODULE", "LIST"), "name search ver 80000")
+	require.Equal(t, 1, strings.Count(n.Must("MODULE", "LIST"), "name search"), "indexes and suggestions are one module")
 	require.Regexp(t, `ERR unknown command 'FT.EXPLAIN'.* does not support this search command`, n.Do("FT.EXPLAIN", "index", "*"))
 	require.Regexp(t, `ERR unknown command 'ts.read'.* does not support this time series command`, n.Do("ts.read", "key", "-"))
 	require.Contains(t, n.Must("MODULE", "LIST"), "name timeseries ver 80800")

@@ -269,6 +269,13 @@ var samples = []sample{
 		changes: []string{"TDIGEST.ADD 1", "TDIGEST.RESET"},
 	},
 	{
+		typ: "trietype0", module: true,
+		element: func(i int) string { return fmt.Sprint("FT.SUGADD ", text(i), " ", float64(i%100-1)/3, " PAYLOAD ", i) },
+		finish:  []string{"FT.SUGADD Éclair inf", "FT.SUGDEL " + text(0)},
+		read:    []string{"FT._SUGRANGE 0 -1", "FT.SUGGET elment FUZZY WITHSCORES WITHPAYLOADS"},
+		changes: []string{"FT.SUGADD éclair inf", "FT.SUGADD " + text(1) + " 1 INCR", "FT.SUGADD Éclair inf PAYLOAD p", "FT.SUGDEL " + text(2)},
+	},
+	{
 		typ: "TSDB-TYPE", module: true,
 		create: func(int) string { return "TS.CREATE $key CHUNK_SIZE 1024 LABELS room 1" },
 		element: func(i int) string { // irregular times and values, which compress badly

@@ -25,6 +25,7 @@ var fixtures = map[command.Group]string{
 	command.Set: "SADD set #@", command.SortedSet: "ZADD sorted_set 1 #@", command.Stream: "XADD stream * f @",
 	command.String: "APPEND string @", command.TDigest: "TDIGEST.ADD tdigest #", command.TopK: "TOPK.ADD topk #",
 	command.VectorSet: "VADD vector_set VALUES 2 1 # #@", command.TimeSeries: "TS.ADD timeseries #00 #",
+	command.Suggestion: "FT.SUGADD suggestion 1# 1 PAYLOAD @",
 }
 
 const readScript = "return(redis.call('lrange','list',0,-1))"
@@ -33,6 +34,7 @@ const readScript = "return(redis.call('lrange','list',0,-1))"
 var examples = map[string]string{
 	"EVAL_RO": readScript + " 1 list", "FCALL_RO": "read 1 list", "KEYS": "10*", "SORT_RO": "list ALPHA", "LCS": "a b",
 	"CLUSTERSCAN": "0-{b}-0 COUNT 1000",
+	"FT.SUGGET":   "suggestion 1 MAX 100000 WITHPAYLOADS",
 	"FT.HYBRID":   "1 SEARCH * VSIM @v $q LOAD * PARAMS 2 q ab",
 	"VSIM":        "vector_set VALUES 2 1 1 COUNT 100000", "FT.SEARCH": "1 *", "FT.AGGREGATE": "1 * LOAD *",
 	"TS.RANGE": "timeseries - + AGGREGATION avg,min,max 1 EMPTY", "TS.QUERYINDEX": "l=1", "TS.MGET": "WITHLABELS FILTER l=1",

@@ -23,6 +23,7 @@ var fixtures = map[command.Group]string{
 	command.SortedSet:   "ZADD <key> <double> <string> <n> <n>",
 	command.Stream:      "XGROUP CREATE <key> g 0 MKSTREAM; XADD <key> * f <text>",
 	command.String:      "SET <key> <value>",
+	command.Suggestion:  "FT.SUGADD <key> <string> <n> PAYLOAD <text>",
 	command.TDigest:     "TDIGEST.CREATE <key>; TDIGEST.ADD <key> <n>",
 	command.TimeSeries:  "TS.ADD <key> * <n> RETENTION 5000 CHUNK_SIZE 48 DUPLICATE_POLICY last LABELS l <string>",
 	command.TopK:        "TOPK.RESERVE <key> 5",

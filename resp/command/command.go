@@ -149,6 +149,7 @@ const (
 	SortedSet    Group = "sorted_set"
 	Stream       Group = "stream"
 	String       Group = "string"
+	Suggestion   Group = "suggestion"
 	TDigest      Group = "tdigest"
 	TimeSeries   Group = "timeseries"
 	TopK         Group = "topk"

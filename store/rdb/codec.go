@@ -50,6 +50,7 @@ var codecs = []codec{
 	tDigestCodec,
 	vectorSetCodec,
 	seriesCodec,
+	suggestionsCodec,
 }
 
 // codecFor maps RDB types to codecs: codecFor[t] is 0 or one more than an index of codecs.

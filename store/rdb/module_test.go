@@ -87,7 +87,7 @@ func FuzzModuleData(f *testing.F) {
 }
 
 func TestSearchKeysAndValkeysTimeSeriesAreRefused(t *testing.T) {
-	for _, name := range []string{"TSDB-TYPE", "ft_index0", "trietype0"} {
+	for _, name := range []string{"TSDB-TYPE", "ft_index0"} {
 		var e Encoder
 		m := moduleCodec{name: name, version: 1, write: func(e *Encoder, _ *Value) { e.moduleUint(1) }}
 		m.writeValue(&e, nil)

@@ -6,8 +6,8 @@ import (
 	"github.com/sextantdb/sextant/store/internal/pool"
 )
 
-// descriptors has one entry for each data type. A key stores its type in four bits.
-var descriptors = [16]*descriptor{
+// descriptors has one entry for each data type.
+var descriptors = [TypeLimit]*descriptor{
 	String: &stringDescriptor,
 	List:   &listDescriptor,
 	Set:    &setDescriptor,
@@ -25,6 +25,8 @@ var descriptors = [16]*descriptor{
 	Array:     &arrayDescriptor,
 
 	TimeSeries: &seriesDescriptor,
+
+	Suggestions: &suggestionsDescriptor,
 }
 
 // redisModuleType is the redisType of every type that Redis implements as a module.

@@ -5,7 +5,7 @@ import (
 )
 
 // Type is what TYPE names: the kind of value a key holds. Each has an entry in descriptors.
-// Up to Stream, the numbers are Redis's object types. Later numbers are never persisted, and must stay below 16.
+// Up to Stream, the numbers are Redis's object types. Later numbers are never persisted, and must stay below TypeLimit.
 type Type uint8
 
 const (
@@ -26,6 +26,16 @@ const (
 	Array     Type = 14
 
 	TimeSeries Type = 15
+
+	Suggestions Type = 16
+)
+
+// A key has four bits for its type and four for the encoding of its payload. An Object knows its own encoding, so the types from
+// FirstExtended on, whose values must be Objects, share the number ExtendedMark and use the second four bits to tell them apart.
+const (
+	ExtendedMark  Type = 5
+	FirstExtended Type = 16
+	TypeLimit          = FirstExtended + 16
 )
 
 // String is the name TYPE answers.

@@ -24,7 +24,7 @@ export const sentence = text => text.charAt(0).toUpperCase() + text.slice(1);
 
 const typeNames = new Map(Object.entries({
   zset: 'sorted set', vectorset: 'vector set', 'ReJSON-RL': 'JSON', 'MBbloom--': 'Bloom filter', MBbloomCF: 'cuckoo filter',
-  'CMSk-TYPE': 'count-min sketch', 'TDIS-TYPE': 't-digest', 'TopK-TYPE': 'top-k', 'TSDB-TYPE': 'time series',
+  'CMSk-TYPE': 'count-min sketch', 'TDIS-TYPE': 't-digest', 'TopK-TYPE': 'top-k', 'TSDB-TYPE': 'time series', trietype0: 'suggestions',
 }));
 // typeName turns a reply to TYPE into a plain name.
 export const typeName = type => typeNames.get(type) ?? type;

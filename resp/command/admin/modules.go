@@ -7,6 +7,7 @@ import (
 	"github.com/sextantdb/sextant/resp/command/internal/array"
 	"github.com/sextantdb/sextant/resp/command/internal/json"
 	"github.com/sextantdb/sextant/resp/command/internal/sketch"
+	"github.com/sextantdb/sextant/resp/command/internal/suggestion"
 	"github.com/sextantdb/sextant/resp/command/internal/vectorset"
 )
 
@@ -23,6 +24,7 @@ func ConfiguredModules(filters func() *FilterDefaults, ignored func()) []command
 		array.Commands(),
 		json.Commands(),
 		sketch.Commands(filters, ignored),
+		suggestion.Commands(),
 		vectorset.Commands(),
 	)
 }

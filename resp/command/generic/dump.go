@@ -228,7 +228,7 @@ func (f family) restoreValue(c *command.Ctx) {
 		}
 		c.Fail(resp.ErrBadDataFormat)
 		return
-	case (v.TimedMembers() || o.blessed) && c.Host.FeatureLevel() < feature.Release012:
+	case (v.TimedMembers() || v.Type == value.Suggestions || o.blessed) && c.Host.FeatureLevel() < feature.Release012:
 		c.Fail(command.ErrFeatureLevel)
 		return
 	}

@@ -10,7 +10,9 @@ import (
 	"github.com/sextantdb/sextant/resp/command"
 	"github.com/sextantdb/sextant/resp/command/dist"
 	"github.com/sextantdb/sextant/store/feature"
+	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 // This file plans commands that need the values of several slots in one place, such as ZUNIONSTORE or a script. They
@@ -257,6 +259,10 @@ func (x *sandbox) changes(before []keyState) (writes []txn.Op) {
 		}
 		if len(events) == 0 && after.expireAt == before[i].expireAt && bytes.Equal(after.payload, before[i].payload) {
 			continue
+		}
+		if x.request.level() < feature.Release012 && rdb.PayloadModule(after.payload) == value.Suggestions.String() {
+			x.fail(command.ErrFeatureLevel) // the key is from before a rollback, and its new owner may not know the type
+			return nil
 		}
 		write := o.write("RESTORE", slices.Concat([][]byte{o.key, decimal(after.expireAt), after.payload, []byte("EVENTS")}, events)...)
 		write.Receives = len(after.payload) > 0

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/value"
@@ -16,7 +17,9 @@ type Modules struct {
 	redis88 bool // the version that Sextant follows
 	// redis812 is set for Redis 8.12 and later, where a sketch can have narrow counters and a JSON write can create its parents.
 	redis812 bool
-	parser   value.JSONBuilder
+	// ignoresZeroScores is set for Redis before 8.10, where FT.SUGADD with a score of 0 changes no suggestion.
+	ignoresZeroScores bool
+	parser            value.JSONBuilder
 }
 
 // NewModules returns the Modules of the server with this INFO.
@@ -26,7 +29,8 @@ func NewModules(info map[string]string) *Modules {
 	redis := info["server_name"] != "sextant"
 	return &Modules{
 		valkey: info["valkey_version"] != "", redis88: redis && major == 8 && minor == 8,
-		redis812: redis && (major > 8 || major == 8 && minor >= 11), // 8.11 is its prerelease
+		redis812:          redis && (major > 8 || major == 8 && minor >= 11), // 8.11 is its prerelease
+		ignoresZeroScores: redis && (major < 8 || major == 8 && minor < 10),
 	}
 }
 
@@ -64,6 +68,11 @@ func (m *Modules) equivalent(argv []string) []string {
 		return nil
 	case "CF.DEL":
 		return argv
+	case "FT.SUGADD", "FT.SUGDEL":
+		if m.sameSuggestion(args) {
+			return argv
+		}
+		return nil
 	case "CMS.INCRBY":
 		if m.redis812 { // the source rejects an increment that overflows a narrow counter, and the target would not
 			return nil
@@ -74,6 +83,19 @@ func (m *Modules) equivalent(argv []string) []string {
 		return argv
 	}
 	return nil
+}
+
+// sameSuggestion reports whether the source reads the text and any score in args as Sextant does. RediSearch keeps 16 bits of each
+// character, and decodes invalid UTF-8 in its own way.
+func (m *Modules) sameSuggestion(args []string) bool {
+	if len(args) == 0 || strings.ContainsFunc(args[0], func(r rune) bool { return r >= utf8.RuneError }) {
+		return false
+	}
+	if len(args) == 1 {
+		return true
+	}
+	score, ok := value.ParseScore([]byte(args[1]))
+	return ok && (float32(score) != 0 || !m.ignoresZeroScores)
 }
 
 // plainPath matches the paths that consist of simple names and of indexes from the start. Other syntax varies between modules.

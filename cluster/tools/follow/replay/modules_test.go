@@ -24,6 +24,7 @@ func TestOnlyEquivalentModuleCommandsAreReplayed(t *testing.T) {
 		"8.8 8.10 valkey": {
 			"INCR a.b", "CMS.INCRBY k a 1", "CF.DEL k a", `JSON.SET k . {"id":"3e4","x":1.5} NX`, `JSON.SET k $.a["b-1"][2] 1`, "JSON.ARRPOP k",
 			"JSON.NUMINCRBY k a.b 1", "JSON.ARRINSERT k .a -1 1 2", "JSON.ARRTRIM k $.a 0 9", "JSON.DEL k", "JSON.DEL k $.a[10]",
+			"FT.SUGADD k Éclair 2 INCR PAYLOAD p", "FT.SUGDEL k 語",
 		},
 		"8.8 8.10": {"JSON.DEL k $.a.b1", `JSON.DEL k $.a["1"]`, `JSON.MERGE k $ {"a":1}`},
 		"8.8": {
@@ -31,8 +32,12 @@ func TestOnlyEquivalentModuleCommandsAreReplayed(t *testing.T) {
 			"JSON.SET k $.a -0", "JSON.ARRAPPEND k $ [-0,1]",
 			"JSON.TOGGLE k $[?(@.a)].b", "JSON.ARRTRIM k $.a -2 -1", `JSON.STRAPPEND k $ "\u0000"`, `JSON.MERGE k $ {"a":null}`, "TDIGEST.RESET k",
 		},
+		"8.10":   {"FT.SUGADD k a 0", "FT.SUGADD k a 1e-60"},
 		"valkey": {"JSON.SET k $.a 0.10000000000000001"},
-		"":       {"JSON.ARRAPPEND k $ 1 25000000000000000001", `JSON.SET k $ {"a":1,"a":2}`, "JSON.SET k $ \"\xe9\"", "BF.RESERVE k 0.1 9"},
+		"": {
+			"JSON.ARRAPPEND k $ 1 25000000000000000001", `JSON.SET k $ {"a":1,"a":2}`, "JSON.SET k $ \"\xe9\"", "BF.RESERVE k 0.1 9",
+			"FT.SUGADD k 😀 1", "FT.SUGDEL k \xe9",
+		},
 	} {
 		for _, line := range lines {
 			for source := range sources {
