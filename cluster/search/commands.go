@@ -23,7 +23,7 @@ func Commands(s *Service) (all []command.Command) {
 		words       = "O(N) for N stored words"
 		scans       = "O(N) for N keys, in the background"
 	)
-	module := &command.Module{Name: "search", Version: 80000}
+	module := command.SearchModule
 	for _, e := range []struct {
 		names                            string // the second is the conditional form that Redis replicates
 		arity                            int

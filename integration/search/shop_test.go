@@ -23,10 +23,10 @@ var shopQueries = map[string]string{
 	"FT.SEARCH shop @price>297 NOCONTENT":                                                   "[2 item:298 item:299]", // needs dialect 2
 	"FT.HYBRID shop SEARCH couch SCORER TFIDF VSIM @v $q FILTER couch PARAMS 2 q mm LOAD *": "sofa",
 	"FT.SPELLCHECK shop oaf|acne|zenith TERMS INCLUDE brands TERMS EXCLUDE brands":          "oak]]] [TERM acne [[0 Acme]]]]",
-	"FT.EXPLAIN shop couch":                                                                 "sofa(expanded)",
-	"FT.SYNDUMP shop":                                                                       "[couch [seats] sofa [seats]]",
-	"FT.DICTDUMP brands":                                                                    "[Acme Zenith]",
-	"FT.CONFIG GET default_dialect":                                                         "[[DEFAULT_DIALECT 2]]",
+	"FT.EXPLAIN shop couch":         "sofa(expanded)",
+	"FT.SYNDUMP shop":               "[couch [seats] sofa [seats]]",
+	"FT.DICTDUMP brands":            "[Acme Zenith]",
+	"FT.CONFIG GET default_dialect": "[[DEFAULT_DIALECT 2]]",
 }
 
 func storeShop(n *proc.Node) {

@@ -13,6 +13,9 @@ type Module struct {
 	Version int
 }
 
+// SearchModule has the commands of indexes and of suggestions, which several packages serve.
+var SearchModule = &Module{Name: "search", Version: 80000}
+
 func modulesOf(commands []*Command) (modules []*Module) {
 	for _, c := range commands {
 		if c.Module != nil && !slices.ContainsFunc(modules, func(m *Module) bool { return *m == *c.Module }) {

@@ -32,7 +32,7 @@ func (f *family) searchConfigEntry() command.Command {
 			Doc:  doc("Changes the search-* directive of an option.", "O(1)"),
 		},
 	)
-	entry.ACL, entry.Module = acl, &command.Module{Name: "search", Version: 80000}
+	entry.ACL, entry.Module = acl, command.SearchModule
 	return entry
 }
 

@@ -12,9 +12,6 @@ import (
 	"github.com/sextantdb/sextant/store/value"
 )
 
-// module must equal that of the commands for indexes, so that MODULE LIST has one entry for both.
-var module = command.Module{Name: "search", Version: 80000}
-
 // Commands returns the entries of the family.
 func Commands() []command.Command {
 	const (
@@ -56,7 +53,7 @@ func Commands() []command.Command {
 	}
 	for i := range entries {
 		c := &entries[i]
-		c.Since, c.Group, c.Module, c.ACL = "8.0.0", command.Suggestion, &module, command.CatSearch
+		c.Since, c.Group, c.Module, c.ACL = "8.0.0", command.Suggestion, command.SearchModule, command.CatSearch
 	}
 	return entries
 }
