@@ -161,10 +161,10 @@ func (e *execution) addBestChild(sheet *scoreSheet, n *node, v *view, within bit
 	}
 }
 
-// scoreLeaf fills sheet.leaf. A leaf scores its best term: a sum would count a word twice, and its rounding would depend on the order of
-// the terms.
+// scoreLeaf fills sheet.leaf. TF-IDF adds up the terms of a leaf, as in RediSearch, so that a word counts again by its stem. The other
+// scorers take the best term.
 func (e *execution) scoreLeaf(sheet *scoreSheet, n *node, v *view, within bitset) {
-	d, saturates, least := e.index.def, e.request.scorer == bm25, e.leastDocuments(n)
+	d, formula, least := e.index.def, e.request.scorer, e.leastDocuments(n)
 	e.eachTerm(n, v, func(term string, list postingList) {
 		idf, average := e.rarity(term, least)
 		at, frequency := 0, 0.0
@@ -180,17 +180,21 @@ func (e *execution) scoreLeaf(sheet *scoreSheet, n *node, v *view, within bitset
 					at += skipped
 				}
 			}
+			before := frequency
 			if n.tag {
 				frequency = 1
 			} else {
 				frequency = d.withOccurrence(frequency, field)
 			}
-			score := float64(idf * frequency)
-			if saturates {
+			switch formula {
+			case bm25:
 				saturation := float64(bm25K1 * (1 - bm25B + bm25B*float64(v.docs[doc].length)/average))
-				score = score * (bm25K1 + 1) / (frequency + saturation)
+				sheet.leaf[at] = max(sheet.leaf[at], idf*frequency*(bm25K1+1)/(frequency+saturation))
+			case tfidfByPeak, tfidfByLength: // short summands keep the sum exact, so that the order of the terms does not matter
+				sheet.leaf[at] += float64(idf * float64(float32(frequency-before)))
+			case disMax, docScore:
+				sheet.leaf[at] = max(sheet.leaf[at], frequency)
 			}
-			sheet.leaf[at] = max(sheet.leaf[at], score)
 		})
 	})
 }
