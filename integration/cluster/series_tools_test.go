@@ -243,7 +243,8 @@ func TestImportPlanScansOnlyPartOfASourceWithoutSeries(t *testing.T) {
 	from, to := startPeer(t, proc.Binary(), "--enable-debug-command", "yes"), newGrid(t, 3)
 	to.formOurs(0)
 	from.Must("DEBUG", "POPULATE", 600_000)
-	to.Tool("import", to.Nodes[0].Addr(), "--from", disguise(t, from), "--dry-run")
+	// Without a confirmation, the command ends after its plan. A dry run would also check every key.
+	require.Contains(t, to.ToolFails("import", to.Nodes[0].Addr(), "--from", disguise(t, from)), "Copy 600000 keys")
 	var scans int
 	_, err := fmt.Sscanf(from.Info("cmdstat_scan"), "calls=%d", &scans)
 	require.NoError(t, err)
