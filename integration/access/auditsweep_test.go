@@ -27,7 +27,7 @@ import (
 const marker = "s3cr3t"
 
 // nameArguments are the arguments that a record may show. The sweep gives every other string the marker.
-var nameArguments = strings.Fields(`alias channel id index library-name name pattern prefix shardchannel subcommand username`)
+var nameArguments = strings.Fields(`alias channel dictionary id index library-name name pattern prefix shardchannel subcommand username`)
 
 // mistyped are calls that have a password where the grammar has none, or that the grammar does not describe. $ is the marker.
 var mistyped = []string{

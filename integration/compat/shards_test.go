@@ -56,8 +56,8 @@ var refusals = map[dist.Place]string{
 
 // varies matches the calls whose replies depend on chance, time or the node that answers. Only their form is checked.
 var varies = regexp.MustCompile(`^(` + strings.Join([]string{
-	`RANDOMKEY|[SZV]RANDMEMBER|HRANDFIELD|ACL GENPASS|LOLWUT|SCAN|VLINKS|VINFO`,                   // chance and hash seeds
-	`TIME|LASTSAVE|H?P?TTL|OBJECT IDLETIME|XINFO CONSUMERS|XINFO .* FULL|XPENDING .* \+|ACL LOG$`, // clocks
+	`RANDOMKEY|[SZV]RANDMEMBER|HRANDFIELD|ACL GENPASS|LOLWUT|SCAN|VLINKS|VINFO`,                      // chance and hash seeds
+	`TIME|LASTSAVE|[HS]?P?TTL|OBJECT IDLETIME|XINFO CONSUMERS|XINFO .* FULL|XPENDING .* \+|ACL LOG$`, // clocks
 	`FT\.HYBRID`, // its execution time; integration/search compares the rest
 	`HELLO|INFO|ROLE|CLIENT (ID|INFO|LIST)|CONFIG GET \*|BGREWRITEAOF|MEMORY (STATS|DOCTOR|MALLOC-STATS)`,
 	`(SLOW|COMMAND)LOG (GET|LEN)|LATENCY|SHAREDSTATE (DUMP|LIST|LOAD|RELEASE)|KEYGROUP (ADD|DEL|LIST)|FT\.(INFO|_STATUS)`,

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -10,6 +11,8 @@ import (
 
 // SearchOptions are the options of FT.CONFIG that have an effect.
 var SearchOptions = []string{"DEFAULT_DIALECT", "TIMEOUT"}
+
+func isSearchOption(name string) bool { return slices.Contains(SearchOptions, strings.ToUpper(name)) }
 
 // searchConfigEntry returns FT.CONFIG, the older form of CONFIG for the search-* directives. Its group is not command.Search, because
 // it is distributed as CONFIG is.
@@ -28,8 +31,9 @@ func (f *family) searchConfigEntry() command.Command {
 			"    Change the search-* directive of an option."),
 		command.Command{
 			Name: "SET", Since: "8.0.0", Arity: 4, Flags: operator | always, ACL: acl, Args: "option value", Reply: "OK", Run: f.searchConfigSet,
-			Dist: dist.Spec{Place: dist.SharedState},
-			Doc:  doc("Changes the search-* directive of an option.", "O(1)"),
+			Audit: command.Audit{Objects: []command.AuditObject{command.AuditOptions}, IsOption: isSearchOption},
+			Dist:  dist.Spec{Place: dist.SharedState},
+			Doc:   doc("Changes the search-* directive of an option.", "O(1)"),
 		},
 	)
 	entry.ACL, entry.Module = acl, command.SearchModule
