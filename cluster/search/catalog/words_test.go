@@ -2,6 +2,8 @@ package catalog
 
 import (
 	"bytes"
+	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -62,5 +64,21 @@ func TestWordsBeyondTheLimitAreSkippedWithoutTheirIndex(t *testing.T) {
 		decoded, err := Decode(bytes.Join([][]byte{encoded[:len(encoded)-1], []byte(","), extra, []byte("]")}, nil))
 		require.ErrorContains(t, err, "limit")
 		require.Equal(t, encoded, decoded.Encode())
+	}
+}
+
+// Applications load their words with one command for each group, and a restart replays those commands.
+func TestASmallChangeDoesNotCopyAllWords(t *testing.T) {
+	var words strings.Builder
+	for i := range 50_000 {
+		fmt.Fprint(&words, " w", i)
+	}
+	c := after(t, Catalog{}, "FT.CREATE a SCHEMA t TEXT", "FT.SYNUPDATE a g"+words.String(), "FT.DICTADD d"+words.String())
+	for _, line := range []string{"FT.SYNUPDATE a h w2x w3x", "FT.DICTADD d w2x", "FT.DICTDEL d w2"} {
+		var start, end runtime.MemStats
+		runtime.ReadMemStats(&start)
+		after(t, c, line)
+		runtime.ReadMemStats(&end)
+		require.Less(t, end.TotalAlloc-start.TotalAlloc, uint64(200<<10), line)
 	}
 }

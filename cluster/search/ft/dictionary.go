@@ -3,20 +3,19 @@ package ft
 import (
 	"bytes"
 	"cmp"
-	"slices"
 
 	"github.com/sextantdb/sextant/resp"
 )
 
 // Dictionary is a set of words for FT.SPELLCHECK. It keeps their case, but matching ignores it. It is immutable, and the zero value is empty.
 type Dictionary struct {
-	entries []dictionaryEntry // sorted
+	entries sortedSet[dictionaryEntry]
 	bytes   int
 }
 
 type dictionaryEntry struct{ folded, word []byte }
 
-func compareEntries(a, b dictionaryEntry) int {
+func (a dictionaryEntry) compare(b dictionaryEntry) int {
 	return cmp.Or(bytes.Compare(a.folded, b.folded), bytes.Compare(a.word, b.word))
 }
 
@@ -34,60 +33,57 @@ func (d Dictionary) edit(words [][]byte, add bool) Dictionary {
 		if !bytes.Equal(word, e.folded) {
 			e.word = bytes.Clone(word)
 		}
-		changes = append(changes, e)
-	}
-	slices.SortFunc(changes, compareEntries)
-	changes = slices.CompactFunc(changes, func(a, b dictionaryEntry) bool { return bytes.Equal(a.word, b.word) })
-
-	next, rest := Dictionary{make([]dictionaryEntry, 0, len(d.entries)+len(changes)), d.bytes}, d.entries
-	for _, e := range changes {
-		i, found := slices.BinarySearchFunc(rest, e, compareEntries)
-		next.entries, rest = append(next.entries, rest[:i]...), rest[i:]
-		if add && !found && len(e.word) > 0 {
-			next.entries, next.bytes = append(next.entries, e), next.bytes+len(e.word)+wordOverhead
-		} else if !add && found {
-			rest, next.bytes = rest[1:], next.bytes-len(e.word)-wordOverhead
+		if len(word) > 0 {
+			changes = append(changes, e)
 		}
 	}
-	next.entries = append(next.entries, rest...)
-	return next
+	d.entries, changes = d.entries.edit(changes, add)
+	for _, e := range changes {
+		if size := len(e.word) + wordOverhead; add {
+			d.bytes += size
+		} else {
+			d.bytes -= size
+		}
+	}
+	return d
 }
 
 // Len is the number of words.
-func (d Dictionary) Len() int { return len(d.entries) }
+func (d Dictionary) Len() int { return d.entries.size }
 
 // Bytes is the size that counts toward the limit of the dictionaries.
 func (d Dictionary) Bytes() int { return d.bytes }
 
 // Equal reports whether both have the same words.
-func (d Dictionary) Equal(other Dictionary) bool {
-	return d.bytes == other.bytes && slices.EqualFunc(d.entries, other.entries, func(a, b dictionaryEntry) bool { return bytes.Equal(a.word, b.word) })
-}
+func (d Dictionary) Equal(other Dictionary) bool { return d.entries.equal(other.entries) }
 
 // Words returns the words in order. The caller must not change them.
 func (d Dictionary) Words() [][]byte {
-	words := make([][]byte, len(d.entries))
-	for i := range d.entries {
-		words[i] = d.entries[i].word
+	words := make([][]byte, 0, d.Len())
+	for e := range d.entries.all() {
+		words = append(words, e.word)
 	}
 	return words
 }
 
 // WriteDump writes the reply of FT.DICTDUMP.
 func (d Dictionary) WriteDump(w *resp.Writer) {
-	w.Set(len(d.entries))
-	for _, e := range d.entries {
+	w.Set(d.Len())
+	for e := range d.entries.all() {
 		w.Bulk(e.word)
 	}
 }
 
 func (d Dictionary) has(folded string) bool {
-	_, found := slices.BinarySearchFunc(d.entries, []byte(folded), func(e dictionaryEntry, word []byte) int { return bytes.Compare(e.folded, word) })
-	return found
+	for first := range d.entries.from(dictionaryEntry{folded: []byte(folded)}) {
+		return string(first.folded) == folded
+	}
+	return false
 }
 
 // eachNear visits the words that an automaton accepts.
 func (d Dictionary) eachNear(m *meter, a *levenshtein, visit func(word []byte)) {
-	folded := func(i int) []byte { return d.entries[i].folded }
-	m.walkSorted(a, 0, len(d.entries), folded, func(i int) { visit(d.entries[i].word) })
+	for _, block := range d.entries.blocks {
+		m.walkSorted(a, 0, len(block), func(i int) []byte { return block[i].folded }, func(i int) { visit(block[i].word) })
+	}
 }

@@ -1,9 +1,11 @@
 package ft
 
 import (
-	"maps"
+	"cmp"
+	"iter"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/sextantdb/sextant/resp"
 )
@@ -17,8 +19,8 @@ const synonymsOption = "_SYNONYMS"
 // Synonyms holds the synonym groups of an index. It is immutable, and the zero value is empty. Only queries use synonyms, so a change
 // rebuilds nothing.
 type Synonyms struct {
-	groups map[string][]string // of each word, sorted
-	words  map[string][]string // of each group, sorted
+	groups pairSet // of each word
+	words  pairSet // of each group
 	bytes  int
 }
 
@@ -27,9 +29,9 @@ func (s Synonyms) Update(args [][]byte) (Synonyms, error) {
 	a := newArguments(args, MaxRequestBytes)
 	group := a.next()
 	a.accept("SKIPINITIALSCAN")
-	var members []membership
+	var members []pair
 	for a.more() {
-		members = append(members, membership{fold(a.next()), group})
+		members = append(members, pair{fold(a.next()), group})
 	}
 	return s.with(members), a.err
 }
@@ -37,62 +39,77 @@ func (s Synonyms) Update(args [][]byte) (Synonyms, error) {
 // ParseSynonyms reverses Synonyms.Args.
 func ParseSynonyms(args [][]byte) (Synonyms, error) {
 	a := newArguments(args, MaxRequestBytes)
-	var members []membership
+	var members []pair
 	for a.more() {
 		word := fold(a.next())
 		for _, group := range a.list() {
-			members = append(members, membership{word, group})
+			members = append(members, pair{word, group})
 		}
 	}
 	return Synonyms{}.with(members), a.err
 }
 
-type membership struct{ word, group string }
+// pair is a word with one of its groups, or a group with one of its words.
+type pair struct{ key, value string }
 
-func (s Synonyms) with(members []membership) Synonyms {
-	groups, words := map[string][]string{}, map[string][]string{}
-	for _, m := range members {
-		groups[m.word] = append(groups[m.word], m.group)
-		words[m.group] = append(words[m.group], m.word)
-	}
-	next := Synonyms{groups: mergeLists(s.groups, groups), words: mergeLists(s.words, words), bytes: s.bytes}
-	for word := range groups {
-		next.bytes += entryBytes(word, next.groups[word]) - entryBytes(word, s.groups[word])
-	}
-	return next
+func (a pair) compare(b pair) int {
+	return cmp.Or(strings.Compare(a.key, b.key), strings.Compare(a.value, b.value))
 }
 
-// mergeLists returns the union of two maps of sets. It does not change old.
-func mergeLists(old, added map[string][]string) map[string][]string {
-	merged := make(map[string][]string, len(old)+len(added))
-	maps.Copy(merged, old)
-	for key, list := range added {
-		list = append(list, old[key]...)
-		slices.Sort(list)
-		merged[key] = slices.Clone(slices.Compact(list))
+type pairSet = sortedSet[pair]
+
+// valuesOf returns the sorted values of a key.
+func valuesOf(set pairSet, key string) (values []string) {
+	for p := range set.from(pair{key: key}) {
+		if p.key != key {
+			break
+		}
+		values = append(values, p.value)
 	}
-	return merged
+	return values
 }
 
-func entryBytes(word string, groups []string) (n int) {
-	for _, group := range groups {
-		n += len(word) + len(group) + 3*wordOverhead
+// with returns s with more pairs of a word and a group.
+func (s Synonyms) with(members []pair) Synonyms {
+	s.groups, members = s.groups.edit(members, true)
+	for i, m := range members {
+		s.bytes += len(m.key) + len(m.value) + 3*wordOverhead
+		members[i] = pair{m.value, m.key}
 	}
-	return n
+	s.words, _ = s.words.edit(members, true)
+	return s
+}
+
+// all returns the words in order, each with its groups. The list is valid until the next one.
+func (s Synonyms) all() iter.Seq2[string, []string] {
+	return func(yield func(string, []string) bool) {
+		var word string
+		var groups []string
+		for p := range s.groups.all() {
+			if len(groups) > 0 && p.key != word {
+				if !yield(word, groups) {
+					return
+				}
+				groups = groups[:0]
+			}
+			word, groups = p.key, append(groups, p.value)
+		}
+		if len(groups) > 0 {
+			yield(word, groups)
+		}
+	}
 }
 
 // Bytes is the size that counts toward the limit of the definitions. It is 0 if there are no synonyms.
 func (s Synonyms) Bytes() int { return s.bytes }
 
 // Equal reports whether both have the same groups.
-func (s Synonyms) Equal(other Synonyms) bool {
-	return s.bytes == other.bytes && maps.EqualFunc(s.words, other.words, slices.Equal)
-}
+func (s Synonyms) Equal(other Synonyms) bool { return s.groups.equal(other.groups) }
 
 // Args returns each word, followed by the number of its groups and their names.
 func (s Synonyms) Args() (args [][]byte) {
-	for _, word := range slices.Sorted(maps.Keys(s.groups)) {
-		args = appendList(append(args, []byte(word)), s.groups[word])
+	for word, groups := range s.all() {
+		args = appendList(append(args, []byte(word)), groups)
 	}
 	return args
 }
@@ -107,10 +124,14 @@ func appendList(args [][]byte, items []string) [][]byte {
 
 // WriteDump writes the reply of FT.SYNDUMP.
 func (s Synonyms) WriteDump(w *resp.Writer) {
-	w.Map(len(s.groups))
-	for _, word := range slices.Sorted(maps.Keys(s.groups)) {
+	words := 0
+	for range s.all() {
+		words++
+	}
+	w.Map(words)
+	for word, groups := range s.all() {
 		w.BulkString(word)
-		writeStrings(w, s.groups[word])
+		writeStrings(w, groups)
 	}
 }
 
@@ -136,8 +157,8 @@ func (s Synonyms) Options(r *Request) (options [][]byte) {
 
 // of returns the other words of a word's groups.
 func (s Synonyms) of(word string) (others []string) {
-	for _, group := range s.groups[word] {
-		others = append(others, s.words[group]...)
+	for _, group := range valuesOf(s.groups, word) {
+		others = append(others, valuesOf(s.words, group)...)
 	}
 	slices.Sort(others)
 	return slices.DeleteFunc(slices.Compact(others), func(other string) bool { return other == word })
