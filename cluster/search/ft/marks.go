@@ -66,10 +66,10 @@ func (k *marker) useLanguage(values []expr.Value) {
 	}
 }
 
-// findMarks returns the marks of a value in order. They are valid until the next call.
-func (k *marker) findMarks(f *Field, text []byte) []mark {
+// findMarks returns the marks of the value of some fields, in order. They are valid until the next call.
+func (k *marker) findMarks(fields []*Field, text []byte) []mark {
 	k.marks = k.marks[:0]
-	if f.Type != Text || f.has(noIndex) || k.err != nil {
+	if !slices.ContainsFunc(fields, indexesWords) || k.err != nil {
 		return nil
 	}
 	position := 0
@@ -78,7 +78,11 @@ func (k *marker) findMarks(f *Field, text []byte) []mark {
 		if k.spend(16+len(word)) != nil {
 			return
 		}
-		if leaf := k.leafOf(f, word); leaf != nil {
+		var leaf *node
+		for i := 0; i < len(fields) && leaf == nil; i++ {
+			leaf = k.leafOf(fields[i], word)
+		}
+		if leaf != nil {
 			before := cap(k.marks)
 			k.marks = append(k.marks, mark{start, end, position, leaf})
 			k.hold((cap(k.marks) - before) * int(unsafe.Sizeof(mark{})))
@@ -87,8 +91,13 @@ func (k *marker) findMarks(f *Field, text []byte) []mark {
 	return k.marks
 }
 
+func indexesWords(f *Field) bool { return f.Type == Text && !f.has(noIndex) }
+
 // leafOf returns a leaf that matches a word of a field, or nil.
 func (k *marker) leafOf(f *Field, word []byte) *node {
+	if !indexesWords(f) {
+		return nil
+	}
 	inField := func(n *node) bool { return k.spend(4) == nil && (n.fields == nil || n.fields[f.textID]) }
 	if leaf := firstLeaf(k.leaves.words[string(word)], inField); leaf != nil {
 		return leaf

@@ -100,10 +100,10 @@ func (p *planner) planMarkup() {
 
 // apply changes the returned fields of some rows.
 func (m *markup) apply(r *Request, rows []row, limits *meter) {
-	byPath := map[string]*Field{}
+	byPath := map[string][]*Field{} // a value can be indexed several times, such as with and without stems
 	for i := range m.def.Fields {
-		if f := &m.def.Fields[i]; m.styles[i] != (style{}) && byPath[f.Path] == nil {
-			byPath[f.Path] = f
+		if f := &m.def.Fields[i]; m.styles[i] != (style{}) {
+			byPath[f.Path] = append(byPath[f.Path], f)
 		}
 	}
 	k := &marker{markup: m, meter: limits, stems: map[stemKey]string{}}
@@ -112,7 +112,7 @@ func (m *markup) apply(r *Request, rows []row, limits *meter) {
 		k.useLanguage(values)
 		for _, o := range r.layout.outputs {
 			if c := &r.columns[o.column]; c.kind == displayColumn && c.field != nil {
-				k.restyle(c.field, &values[o.column])
+				k.restyle([]*Field{c.field}, &values[o.column])
 			} else if c.kind == displayColumn {
 				k.restyle(byPath[string(c.source.name)], &values[o.column])
 			}
@@ -125,13 +125,13 @@ func (m *markup) apply(r *Request, rows []row, limits *meter) {
 	}
 }
 
-// restyle replaces the value of a field, which may be nil.
-func (k *marker) restyle(f *Field, v *expr.Value) {
-	if f == nil || k.styles[f.id] == (style{}) || !v.IsText() {
+// restyle replaces the value of some fields, in the style of the first one.
+func (k *marker) restyle(fields []*Field, v *expr.Value) {
+	if len(fields) == 0 || k.styles[fields[0].id] == (style{}) || !v.IsText() {
 		return
 	}
-	s, text := k.styles[f.id], v.Bytes()
-	out := &markedText{meter: k.meter, text: text, marks: k.findMarks(f, text), tags: s.tags}
+	s, text := k.styles[fields[0].id], v.Bytes()
+	out := &markedText{meter: k.meter, text: text, marks: k.findMarks(fields, text), tags: s.tags}
 	switch {
 	case s.summary != nil:
 		out.summarize(s.summary)
