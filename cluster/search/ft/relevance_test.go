@@ -3,6 +3,7 @@ package ft
 import (
 	"fmt"
 	"math"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -124,4 +125,15 @@ func FuzzMarkup(f *testing.F) {
 			require.True(t, !utf8.ValidString(text) || utf8.ValidString(highlighted) && utf8.ValidString(summary), "%q", summary)
 		}
 	})
+}
+
+func TestHighlightRefusesAnOversizedValueBeforeBuildingIt(t *testing.T) {
+	s := newShard(t, "i SCHEMA t TEXT")
+	s.hset("k", "t", strings.Repeat("oak ", 10_000))
+	var start, end runtime.MemStats
+	runtime.ReadMemStats(&start)
+	_, err := s.answer(s.scope(), argv("SEARCH oak HIGHLIGHT TAGS x", strings.Repeat("y", 100_000)))
+	runtime.ReadMemStats(&end)
+	require.ErrorContains(t, err, "limit")
+	require.Less(t, end.TotalAlloc-start.TotalAlloc, uint64(32<<20))
 }

@@ -49,14 +49,18 @@ func (t *markedText) grow(n int) bool {
 
 // copyRange appends a part of the text, with tags around the marks that lie within it.
 func (t *markedText) copyRange(from, to int, appendText func(dst, s []byte) []byte) {
-	if !t.grow(to - from) {
+	var marks []mark
+	size := to - from
+	if t.tags != nil {
+		marks = t.marks[sort.Search(len(t.marks), func(i int) bool { return t.marks[i].start >= from }):]
+		marks = marks[:sort.Search(len(marks), func(i int) bool { return marks[i].end > to })]
+		size += len(marks) * (len(t.tags.open) + len(t.tags.close))
+	}
+	if !t.grow(size) {
 		return
 	}
-	t.out = slices.Grow(t.out, to-from)
-	for _, m := range t.marks[sort.Search(len(t.marks), func(i int) bool { return t.marks[i].start >= from }):] {
-		if t.tags == nil || m.end > to || !t.grow(len(t.tags.open)+len(t.tags.close)) {
-			break
-		}
+	t.out = slices.Grow(t.out, size)
+	for _, m := range marks {
 		t.out = append(appendText(t.out, t.text[from:m.start]), t.tags.open...)
 		t.out = append(append(t.out, t.text[m.start:m.end]...), t.tags.close...)
 		from = m.end
