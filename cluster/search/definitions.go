@@ -70,9 +70,27 @@ func (s *Service) Clear() {
 // Accepted puts the catalog of the shared state into effect.
 func (s *Service) Accepted(state shared.State) error {
 	e, _ := state.Get(shared.Search, shared.SearchEntry)
-	c, err := catalog.Decode([]byte(e.Value))
+	c, err := s.decodeShared(string(e.Value))
 	s.indexer.install(c)
 	return err
+}
+
+// decodedCatalog is an entry of the shared state, with the results of catalog.Decode.
+type decodedCatalog struct {
+	encoded string
+	catalog catalog.Catalog
+	err     error
+}
+
+// decodeShared decodes the entry of the shared state only if it has changed. It can have megabytes, and most changes leave it alone.
+func (s *Service) decodeShared(encoded string) (catalog.Catalog, error) {
+	last := s.decoded.Load()
+	if last == nil || last.encoded != encoded {
+		last = &decodedCatalog{encoded: encoded}
+		last.catalog, last.err = catalog.Decode([]byte(encoded))
+		s.decoded.Store(last)
+	}
+	return last.catalog, last.err
 }
 
 // DropAll follows a flush of the whole cluster.
@@ -160,7 +178,7 @@ const errWordsTooEarly resp.Error = "ERR Synonyms and dictionaries need a releas
 func (c *call) changeShared(reply changeReply) error {
 	result, refusal := c.s.cluster.Change(c.ctx, func(d *shared.Draft) []byte {
 		e, _ := d.Get(shared.Search, shared.SearchEntry)
-		old, err := catalog.Decode([]byte(e.Value))
+		old, err := c.s.decodeShared(string(e.Value))
 		if err != nil { // writing it back would drop the definitions of a later release
 			return []byte(resp.Errorf("ERR %v", err))
 		}

@@ -86,6 +86,8 @@ type Service struct {
 
 	// loaded has the definitions in a cluster node's data files, which do not take effect. The goroutine that loads data writes it.
 	loaded atomic.Pointer[catalog.Catalog]
+	// decoded is the last result of decodeShared. Any goroutine may replace it.
+	decoded atomic.Pointer[decodedCatalog]
 
 	cursors  cursors
 	claims   claims
