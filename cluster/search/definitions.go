@@ -139,6 +139,16 @@ func (c *call) define() error {
 	return c.change(func(w *resp.Writer, _, _ catalog.Catalog) { w.OK() })
 }
 
+// defineSynonyms checks the user even if nothing changes, because an OK would reveal that the group has the words.
+func (c *call) defineSynonyms() error {
+	if def := c.s.catalog().Find(string(c.args[0])); def != nil {
+		if err := c.require(def.Prefixes, acl.Read); err != nil {
+			return err
+		}
+	}
+	return c.define()
+}
+
 // defineWords serves FT.DICTADD and FT.DICTDEL, which reply with the number of words that they have changed.
 func (c *call) defineWords() error {
 	return c.change(func(w *resp.Writer, old, next catalog.Catalog) {

@@ -129,3 +129,12 @@ func TestTheDefaultTimeoutEndsAQueryWithoutItsOwn(t *testing.T) {
 	require.Contains(t, n.Do("FT.SEARCH", "i", "oak", "SUMMARIZE", "TIMEOUT", 60000), "oak elm")
 	require.Contains(t, n.Do("FT.SEARCH", "i", "oak", "SUMMARIZE"), "Timeout limit was reached")
 }
+
+func TestARepeatedSynonymNeedsAccessToTheIndex(t *testing.T) {
+	t.Parallel()
+	n := proc.NewNode(t, "--save", "").Start()
+	n.Must("FT.CREATE", "shop", "PREFIX", 1, "item:", "SCHEMA", "text", "TEXT")
+	n.Must("FT.SYNUPDATE", "shop", "seats", "sofa", "couch")
+	n.Must("ACL", "SETUSER", "default", "resetkeys", "~other:*")
+	require.Regexp(t, "^-NOPERM.*item:", n.Do("FT.SYNUPDATE", "shop", "seats", "sofa"))
+}
