@@ -102,7 +102,7 @@ func TestFileEncodings(t *testing.T) {
 		"CR":                strings.NewReplacer("\n", "\r").Replace,
 		"CRLF":              strings.NewReplacer("\n", "\r\n").Replace,
 		"UTF-16LE with BOM": func(s string) string { return wide(binary.LittleEndian, "\ufeff"+s) },
-		"UTF-16BE":          func(s string) string { return wide(binary.BigEndian, s) },
+		"UTF-16BE with BOM": func(s string) string { return wide(binary.BigEndian, "\ufeff"+s) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()

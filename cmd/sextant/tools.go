@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/sextantdb/sextant/cluster/textfile"
 	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/client"
@@ -170,11 +171,11 @@ func (l *login) complete(t *terminal) error {
 		return err
 	}
 	if file := os.Getenv("SEXTANT_PASSWORD_FILE"); file != "" && l.pass == "" {
-		password, err := os.ReadFile(file)
+		password, err := textfile.Read(file)
 		if err != nil {
 			return session.Errorf("Correct SEXTANT_PASSWORD_FILE.", "reading the password: %v", err)
 		}
-		l.pass, l.passFile = string(password), file
+		l.pass, l.passFile = password, file
 	}
 	return l.readCertificates()
 }

@@ -11,7 +11,7 @@ import (
 
 // groups are the directories of cluster that lie between the cluster protocol and the node, lowest first.
 var groups = []string{
-	"cluster/atomicfile", "cluster/membership", "cluster/shard", "cluster/endpoint",
+	"cluster/atomicfile", "cluster/textfile", "cluster/membership", "cluster/shard", "cluster/endpoint",
 	"cluster/timeseries", "cluster/search", "cluster/recovery", "cluster/tools",
 }
 

@@ -5,9 +5,9 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
-	"os"
 	"strings"
 
+	"github.com/sextantdb/sextant/cluster/textfile"
 	"github.com/sextantdb/sextant/cluster/tools/archive"
 	"github.com/sextantdb/sextant/resp/client"
 )
@@ -40,8 +40,8 @@ func (o *Options) passwords() []string {
 	if o.PasswordFile == "" {
 		return []string{o.Password}
 	}
-	contents, _ := os.ReadFile(o.PasswordFile)
-	return PasswordCandidates(cmp.Or(string(contents), o.Password))
+	contents, _ := textfile.Read(o.PasswordFile)
+	return PasswordCandidates(cmp.Or(contents, o.Password))
 }
 
 // Plan is a change that has been checked but not yet made. It holds no connections.

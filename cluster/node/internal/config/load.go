@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sextantdb/sextant/cluster/textfile"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
@@ -50,8 +51,8 @@ func (o LoadOptions) Load(args []string, cwd string, stdin io.Reader) (*Config, 
 	if fromStdin {
 		endLine(&content)
 		raw, readErr := io.ReadAll(stdin)
-		text, err := decodeText(raw)
-		content.WriteString(text)
+		text, err := textfile.Decode(raw)
+		content.WriteString(withoutInnerMarks(text))
 		if err := cmp.Or(readErr, err); err != nil {
 			return nil, &FatalError{fmt.Sprintf("Fatal error, can't read config from stdin: %v\n", err), err}
 		}
@@ -210,6 +211,9 @@ func (c *Config) parseLine(v *Values, line string, in setting) error {
 		if d.flags&multi == 0 && len(args) != 1 {
 			return errArgCount
 		}
+		if d.flags&multi != 0 && hasUnquotedHash(line) {
+			return errors.New("a comment must be on a line of its own, because # would be read as a value here")
+		}
 		if d.flags&multi != 0 && len(args) == 1 && args[0] != "" {
 			args, ok = split(args[0])
 			if !ok {
@@ -241,7 +245,7 @@ func (c *Config) parseLine(v *Values, line string, in setting) error {
 		c.Statements = append(c.Statements, args)
 		return nil
 	}
-	return errors.New("Bad directive or wrong number of arguments")
+	return errors.New("Bad directive or wrong number of arguments" + c.suggest(name))
 }
 
 // noteIncludedSecrets records the secrets that an included file has changed.

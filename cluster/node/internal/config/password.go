@@ -3,19 +3,19 @@ package config
 import (
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 
+	"github.com/sextantdb/sextant/cluster/textfile"
 	"github.com/sextantdb/sextant/resp/command/admin"
 )
 
-// ReadPassword returns the exact contents of a password file. An empty file is an error, because it would turn authentication off.
+// ReadPassword returns the whole text of a password file. An empty file is an error, because it would turn authentication off.
 func ReadPassword(path string) (string, error) {
-	contents, err := os.ReadFile(path)
-	if err == nil && strings.TrimSpace(string(contents)) == "" {
+	contents, err := textfile.Read(path)
+	if err == nil && strings.TrimSpace(contents) == "" {
 		err = fmt.Errorf("%s is empty", path)
 	}
-	return string(contents), err
+	return contents, err
 }
 
 func masterAuthFollows(v *Values) bool { return v.MasterAuth == "" || v.MasterAuth == v.RequirePass }

@@ -1,53 +1,29 @@
 package config
 
 import (
-	"encoding/binary"
-	"errors"
-	"os"
 	"slices"
 	"strings"
 	"unicode"
-	"unicode/utf16"
+
+	"github.com/sextantdb/sextant/cluster/textfile"
 )
 
-const bom = "\ufeff"
-
-// ReadText reads a configuration or ACL file; see decodeText.
+// ReadText reads a configuration or ACL file.
 func ReadText(path string) (string, error) {
-	b, err := os.ReadFile(path)
-	if err != nil {
-		return "", err
-	}
-	return decodeText(b)
+	text, err := textfile.Read(path)
+	return withoutInnerMarks(text), err
 }
 
-// decodeText converts UTF-16 to UTF-8 and removes byte order marks, including those left by concatenating
-// files. Other bytes are kept, since passwords and key patterns need not be valid UTF-8.
-func decodeText(b []byte) (string, error) {
-	text := string(b)
-	if order := utf16Order(b); order != nil {
-		units := make([]uint16, len(b)/2)
-		for i := range units {
-			units[i] = order.Uint16(b[2*i:])
-		}
-		text = string(utf16.Decode(units))
-		if len(b)%2 != 0 || strings.ContainsAny(text, "\x00\ufffd") {
-			return "", errors.New("the file is binary, UTF-32 or damaged UTF-16; save it as UTF-8")
-		}
-	}
-	return strings.NewReplacer("\n"+bom, "\n", "\r"+bom, "\r").Replace(strings.TrimLeft(text, bom)), nil
+// withoutInnerMarks removes the byte order marks that concatenating files leaves at the starts of lines.
+func withoutInnerMarks(text string) string {
+	const bom = "\ufeff"
+	return strings.NewReplacer("\n"+bom, "\n", "\r"+bom, "\r").Replace(strings.TrimLeft(text, bom))
 }
 
-// utf16Order returns the byte order of UTF-16 text, or nil. A valid file starts with a BOM or with ASCII.
-func utf16Order(b []byte) binary.ByteOrder {
-	switch {
-	case len(b) < 2:
-	case b[0] == 0xff && b[1] == 0xfe, b[1] == 0:
-		return binary.LittleEndian
-	case b[0] == 0xfe && b[1] == 0xff, b[0] == 0:
-		return binary.BigEndian
-	}
-	return nil
+// hasUnquotedHash reports whether a line has the word # outside quotes.
+func hasUnquotedHash(line string) bool {
+	words, _ := split(strings.NewReplacer(`"#"`, `"x"`, `'#'`, `'x'`).Replace(line))
+	return slices.Contains(words, "#")
 }
 
 // splitLines splits at LF, CRLF and CR. A CR inside a quoted value is part of the value.
@@ -70,7 +46,7 @@ func JoinArgs(args ...string) string {
 	quoted := make([]string, len(args))
 	for i, arg := range args {
 		quoted[i] = arg
-		if arg == "" || strings.ContainsAny(arg, ` "'`) || strings.ContainsFunc(arg, unicode.IsControl) {
+		if arg == "" || arg == "#" || strings.ContainsAny(arg, ` "'`) || strings.ContainsFunc(arg, unicode.IsControl) {
 			quoted[i] = quote(arg)
 		}
 	}
