@@ -245,3 +245,24 @@ func TestPatternScriptNamesItsGroup(t *testing.T) {
 	require.Contains(t, c.do(purge), advice)
 	c.want("OK|3", advice, purge)
 }
+
+func TestAMisspelledGroupIsRefusedButAStoredOneIsKept(t *testing.T) {
+	t.Parallel()
+	source := newForwarding(t, 3, 0, "--cluster-key-group", "arq", "arq:*", "--cluster-key-group", "bull")
+	n := source.Nodes[0]
+	n.AwaitReply("[bull bull:]", "KEYGROUP", "LIST")
+	require.Contains(t, source.Tool("status", n.Addr()), `write "arq:" instead of "arq:*"`)
+	require.Contains(t, n.Do("KEYGROUP", "ADD", "arq", "arq:*"), `write "arq:"`)
+
+	const groups = "[arq arq:* bull bull:]"
+	n.MustRetry("KEYGROUP", "ADD", "arq arq:*")
+	n.Restart()
+	n.AwaitReply(groups, "KEYGROUP", "LIST")
+	source.AwaitHealthy(n)
+
+	target := newForwarding(t, 3, 0)
+	backup := filepath.Join(t.TempDir(), "backup")
+	target.Tool("backup", n.Addr(), backup)
+	target.Tool("restore", target.Nodes[0].Addr(), backup, "--yes")
+	target.Nodes[0].AwaitReply(groups, "KEYGROUP", "LIST")
+}

@@ -119,6 +119,9 @@ var ShapeDegraded = Kind{"shape-degraded", Degraded}
 // DataDamaged is published by a node that could not load its files, and waits for a copy from its shard.
 var DataDamaged = Kind{"data-damaged", Degraded}
 
+// WritesWithoutFsync is published by a node that has coordinated a write that may move a value across shards.
+var WritesWithoutFsync = Kind{"cross-shard-writes-without-fsync", Warning}
+
 // DiskStalled is published by a node that has waited for its disk for a node timeout.
 var DiskStalled = Kind{"disk-stalled", Degraded}
 

@@ -96,9 +96,9 @@ func prefixOf(key string) string {
 	return prefix
 }
 
-// endsPrefix also excludes the characters that an operator could not type without quoting.
+// endsPrefix also excludes the characters that an operator could not type without quoting, and the comma, which CheckSpelling refuses.
 func endsPrefix(r rune) bool {
-	return unicode.IsDigit(r) || !unicode.IsPrint(r) || r == utf8.RuneError || strings.ContainsRune(` "'\`, r)
+	return unicode.IsDigit(r) || !unicode.IsPrint(r) || r == utf8.RuneError || strings.ContainsRune(` "'\,`, r)
 }
 
 func separatorOf(key string) byte {

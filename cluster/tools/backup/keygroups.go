@@ -3,7 +3,6 @@ package backup
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/sextantdb/sextant/cluster/shard/keygroup"
 	"github.com/sextantdb/sextant/cluster/tools/archive"
@@ -67,7 +66,7 @@ func AddKeyGroups(ctx context.Context, c *session.Cluster, lines []string) error
 	for _, line := range lines {
 		_, rs := c.Primaries()
 		for _, r := range rs { // on the other primaries, the command only waits for the result
-			if _, err := r.Call(ctx, session.LoadTimeout, strings.Fields("KEYGROUP ADD "+line)...); err != nil {
+			if _, err := r.Call(ctx, session.LoadTimeout, append([]string{"KEYGROUP", "ADD"}, keygroup.AddArguments(line)...)...); err != nil {
 				return fmt.Errorf("%s: KEYGROUP ADD %s: %w", r.Addr, line, err)
 			}
 		}

@@ -96,7 +96,8 @@ func (m *Monitor) Status(ctx context.Context) (_ *ClusterStatus, err error) {
 	nodes := listNodes(o, verdict)
 	return &ClusterStatus{
 		Time: time.Now(), State: string(verdict.State), Nodes: nodes, Guarantees: listGuarantees(nodes, o.Vitals), Migrations: readMigrations(ctx, &m.session, o),
-		Problems: report.Problems, Warnings: report.Warnings, Advice: report.Advice, Tolerance: verdict.Tolerance, Findings: verdict.Findings,
+		Problems: report.Problems, Warnings: report.Warnings, Advice: append(report.Advice, groupAdvice(ctx, o, verdict.Findings)...),
+		Tolerance: verdict.Tolerance, Findings: verdict.Findings,
 		Archive: verdict.Archive, Standby: verdict.Standby,
 	}, nil
 }

@@ -47,10 +47,11 @@ type Request struct {
 	Client  Client
 
 	// Owned by the goroutine that runs the request.
-	batchable   bool          // it is a batch, or could be in one
-	arrival     uint64        // the place of its next ticket; see txn.Ticket.Arrival
-	maxHoldWait time.Duration // if not 0, the time after which an attempt is withdrawn
-	plan        *plan.Plan    // that execute runs
+	MayHaveMovedValue bool          // set by Serve, unless the request has run in a batch; see Service.MayHaveMovedValue
+	batchable         bool          // it is a batch, or could be in one
+	arrival           uint64        // the place of its next ticket; see txn.Ticket.Arrival
+	maxHoldWait       time.Duration // if not 0, the time after which an attempt is withdrawn
+	plan              *plan.Plan    // that execute runs
 }
 
 // Client is the connection of a Request.
@@ -430,6 +431,7 @@ func (n *network) Call(node string, r *txn.Request, timeout time.Duration, done 
 	}
 	if len(r.Others) > 0 && slices.ContainsFunc(n.Commands, mayMoveValue) {
 		n.s.movedUntil.Store(int64(n.s.now() + warnFor))
+		n.MayHaveMovedValue = true
 	}
 	if len(r.Calls) > 0 {
 		n.Client.NoteWrite(bus.NodeID([]byte(node)))

@@ -1,7 +1,9 @@
 package plan
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/resp/command"
@@ -53,6 +55,26 @@ func (c Command) Script() (name string, keys [][]byte) {
 		return name, all
 	}
 	return name, keys
+}
+
+// Signature returns a name that calls of the same kind share, and the keys of r.
+func (r *Request) Signature() (name string, keys [][]byte) {
+	var names []string
+	for _, c := range r.Commands {
+		own := c.Cmd.Name
+		if c.runsScript() {
+			var declared [][]byte
+			own, declared = c.Script()
+			keys = append(keys, declared...)
+		} else {
+			for _, ref := range keysOf(c) {
+				keys = append(keys, c.Argv[ref.Index])
+			}
+		}
+		names = append(names, own)
+	}
+	slices.Sort(names)
+	return fmt.Sprintf("%.200s", strings.Join(slices.Compact(names), " ")), keys
 }
 
 // ScriptAcrossSlots returns the first script in r that has keys in several slots.

@@ -224,6 +224,9 @@ func (h crossSlotHandler) serve(ctx context.Context, c *endpoint.Client, u *endp
 	if errors.Is(err, crossshard.ErrWatchLost) {
 		err = endpoint.ErrWatchLost
 	}
+	if r.MayHaveMovedValue {
+		h.advisor.NoteCrossing(r.Signature())
+	}
 	err = h.adviseGroup(&r.Request, time.Since(began), err)
 	c.LogDenials(r.Denied)
 	out.Raw(reply)

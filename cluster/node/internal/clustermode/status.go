@@ -131,8 +131,8 @@ func (c *Mode) fsyncFindings() []health.Finding {
 		return nil
 	}
 	return []health.Finding{{
-		Code: "cross-shard-writes-without-fsync", Severity: health.Warning, ClusterWide: true,
+		Code: health.WritesWithoutFsync.Code, Severity: health.WritesWithoutFsync.Severity, ClusterWide: true,
 		Summary: "cross-shard writes run without appendfsync always, so a power failure of a whole shard can leave a transaction half applied, and a moved value in both keys",
-		Advice:  "Keep the keys of such writes on one shard with a key group, or run CONFIG SET appendfsync always on the endpoint.",
+		Advice:  "Keep the keys of such writes on one shard with a key group, which KEYGROUP PROPOSALS names, or run CONFIG SET appendfsync always on the endpoint.",
 	}}
 }

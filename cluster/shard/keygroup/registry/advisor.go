@@ -23,6 +23,7 @@ const (
 	declared   kind = iota // it works with several shards, on copies of its keys
 	undeclared             // it fails with several shards
 	costly                 // it has copied large values
+	crossing               // it is any write that may move a value between slots
 )
 
 // script is immutable.
@@ -132,10 +133,20 @@ func (a *Advisor) NoteCostly(name string, keys [][]byte) (line string, first boo
 	return a.proposal(s), first
 }
 
+// NoteCrossing records the keys of a write that may move a value between slots. name tells its kind of call from others.
+func (a *Advisor) NoteCrossing(name string, keys [][]byte) {
+	if len(keys) > 0 && a.hasRoom(name, crossing) {
+		a.note(name, crossing, keys)
+	}
+}
+
+// proposal does not widen a script's group for a crossing write, which works without one.
 func (a *Advisor) proposal(s script) string {
 	var others []*keygroup.Usage
 	for _, other := range *a.scripts.Load() {
-		others = append(others, other.usage)
+		if other.kind != crossing || s.kind == crossing {
+			others = append(others, other.usage)
+		}
 	}
 	return s.usage.Proposal(a.groups(), others)
 }
@@ -166,7 +177,7 @@ func (a *Advisor) allProposals() []string {
 	if last := a.proposed.Load(); last != nil && last.scripts == now.scripts && last.groups == now.groups {
 		return last.lines
 	}
-	now.lines, _ = a.proposals(a.open(declared, undeclared, costly))
+	now.lines, _ = a.proposals(a.open(declared, undeclared, costly, crossing))
 	a.proposed.Store(&now)
 	return now.lines
 }

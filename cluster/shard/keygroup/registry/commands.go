@@ -2,6 +2,7 @@ package registry
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/sextantdb/sextant/cluster/membership/shared"
 	"github.com/sextantdb/sextant/cluster/shard/keygroup"
@@ -39,7 +40,7 @@ func Commands(s *Service) []command.Command {
 					c.Help("ADD <name> [<prefix> ...]", "    Keep the keys with these prefixes in one slot. Without prefixes, <name> is a preset.",
 						"DEL <name>", "    Remove a group.",
 						"LIST", "    Return the name and the prefixes of each group.",
-						"PROPOSALS", "    Return the groups that the scripts on this node need with several shards.",
+						"PROPOSALS", "    Return the groups that this node's scripts and cross-shard writes need.",
 						"DISMISS", "    Let this node give slots to a second shard although scripts would fail.")
 				},
 			},
@@ -47,7 +48,7 @@ func Commands(s *Service) []command.Command {
 			del,
 			sub("LIST", 2, reports, dist.Spec{Place: dist.Entry, Traits: dist.Reports}, "", "[bulk...]", "Lists the key groups.", "O(1)",
 				func(c *command.Ctx) { writeLines(c.Out, s.known().Groups.Lines()) }),
-			sub("PROPOSALS", 2, reports|command.Admin, dist.Spec{Place: dist.NodePort, Traits: dist.Reports}, "", "[bulk...]", "Lists the key groups that the scripts on this node need.", "O(1)",
+			sub("PROPOSALS", 2, reports|command.Admin, dist.Spec{Place: dist.NodePort, Traits: dist.Reports}, "", "[bulk...]", "Lists the key groups that this node's scripts and cross-shard writes need.", "O(1)",
 				func(c *command.Ctx) { writeLines(c.Out, s.Advisor.allProposals()) }),
 			sub("DISMISS", 2, changes, dist.Spec{Place: dist.NodePort}, "", "OK", "Allows a second shard without the proposed key groups.", "O(1)", func(c *command.Ctx) {
 				s.Advisor.dismiss()
@@ -69,7 +70,8 @@ func (s *Service) add(c *command.Ctx) {
 	for _, word := range c.Argv[2:] {
 		words = append(words, string(word))
 	}
-	s.changeAndReply(c, func(g *slot.Groups) (*slot.Groups, error) { return keygroup.Add(g, words) }, words[0])
+	name, _, _ := strings.Cut(words[0], " ")
+	s.changeAndReply(c, func(g *slot.Groups) (*slot.Groups, error) { return keygroup.AddTyped(g, words) }, name)
 }
 
 func (s *Service) del(c *command.Ctx) {

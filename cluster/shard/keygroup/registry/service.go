@@ -296,11 +296,14 @@ func (s *Service) await(timeout time.Duration, done func(*keygroup.Machine) bool
 	}
 }
 
-// missing returns the configured and inherited groups that the cluster lacks.
+// missing returns the configured and inherited groups that the cluster lacks, and that this node must add.
 func (s *Service) missing() []string {
 	m, _ := s.read()
-	return slices.Concat(m.Inherited().Lines(), keygroup.Missing(m.Known().Groups, s.deps.Configured))
+	configured := keygroup.Missing(m.Known().Groups, s.deps.Configured)
+	return slices.Concat(m.Inherited().Lines(), slices.DeleteFunc(configured, func(line string) bool { return misspelling(line) != nil }))
 }
+
+func misspelling(line string) error { return keygroup.CheckSpelling(strings.Split(line, " ")) }
 
 // Findings returns the problems with key groups.
 func (s *Service) Findings() (found []health.Finding) {
@@ -316,6 +319,15 @@ func (s *Service) Findings() (found []health.Finding) {
 			Summary: "the cluster lacks the key groups of this node's configuration or data files: " + problem,
 			Advice:  "Remove the cause, then run KEYGROUP ADD " + strings.Join(missing, " and KEYGROUP ADD "),
 		})
+	}
+	for _, line := range keygroup.Missing(s.known().Groups, s.deps.Configured) {
+		if err := misspelling(line); err != nil {
+			found = append(found, health.Finding{
+				Code: "key-group-missing", Severity: health.Degraded, Private: true,
+				Summary: "a key group of this node's configuration is refused: " + err.Error(),
+				Advice:  "Correct its cluster-key-group line, and run KEYGROUP ADD with the same words.",
+			})
+		}
 	}
 	if m, _ := s.read(); len(m.Awaited(s.deps.View())) > 0 {
 		found = append(found, health.Finding{
