@@ -20,6 +20,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/tools/archiver"
 	"github.com/sextantdb/sextant/cluster/tools/backup"
 	"github.com/sextantdb/sextant/cluster/tools/session"
+	"github.com/sextantdb/sextant/cmd/sextant/internal/bucket"
 )
 
 // period is a flag for a positive duration, which may be a number of days such as 7d.
@@ -79,7 +80,7 @@ func (f *archiveFlags) check(c *cobra.Command) error {
 // limitGarbage keeps a tool from holding several dead copies of a large value. The limit is soft.
 func limitGarbage() {
 	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(192 << 20)
+		debug.SetMemoryLimit(128<<20 + bucket.BufferBytes())
 	}
 }
 

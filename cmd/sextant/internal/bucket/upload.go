@@ -42,6 +42,12 @@ func explainPartLimit(err error, number int) error {
 // maxBufferedParts bounds the memory of all uploads of the process. No upload waits for a buffer while it keeps an idle one.
 const maxBufferedParts = 8
 
+// BufferBytes returns the memory that all uploads of the process can hold, with parts of their first size.
+func BufferBytes() int64 {
+	size, _ := partBytesSetting() // opening the bucket reports an invalid one
+	return maxBufferedParts * int64(max(size, defaultPartBytes))
+}
+
 var (
 	bufferedParts = make(chan struct{}, maxBufferedParts)
 	partBuffers   = sync.Pool{New: func() any { return new(bytes.Buffer) }}
