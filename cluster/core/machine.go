@@ -79,6 +79,7 @@
 package core
 
 import (
+	"cmp"
 	"sort"
 
 	"github.com/sextantdb/sextant/bus"
@@ -254,9 +255,7 @@ func (m *Machine) fresh() {
 // announce puts the configured addresses into my row.
 func (m *Machine) announce(p *peer) {
 	c := &m.cfg
-	if c.IP != "" {
-		p.row.IP = c.IP
-	}
+	p.row.IP = cmp.Or(c.IP, p.row.IP, c.BoundIP)
 	p.row.Host, p.row.Name, p.row.Port, p.row.TLSPort, p.row.CPort = c.Host, c.Name, c.Port, c.TLSPort, c.CPort
 	p.row.Flags &^= bus.RowNoFailover | bus.RowWitness | bus.RowStrict
 	p.row.Zone, p.row.Client = c.Zone, nil

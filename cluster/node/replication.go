@@ -200,6 +200,9 @@ func replOptions(v *config.Values) repl.Options {
 	o.DisklessLoad = loadModes()[v.ReplDisklessLoad]
 	o.DisableTCPNoDelay = v.ReplDisableTCPNodelay
 	o.MasterUser, o.MasterAuth = v.MasterUser, v.MasterAuth
+	if v.ClusterEnabled {
+		o.MasterAuth = host.PeerConfig(v).NodeCredentials().Password
+	}
 	o.BindSource = v.BindSourceAddr
 	o.ListenPort = int(v.Port)
 	if v.TLSReplication {

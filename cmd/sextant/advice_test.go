@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"slices"
 	"strings"
 	"testing"
 
@@ -91,17 +92,26 @@ func TestReplicationUserFromAnACLFile(t *testing.T) {
 	replica.AwaitReply("2", "DBSIZE")
 }
 
-func TestAddNodeNamesAMissingMasterauth(t *testing.T) {
+func TestMembersNeedNoMasterauth(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, 3)
-	f.create(0)
-	newcomer := f.NewNode().Start()
-	for _, n := range f.Nodes {
-		n.Must("CONFIG", "SET", "requirepass", "secret")
+	for _, byIdentity := range []string{"yes", "no"} {
+		f := newFleet(t, 4)
+		addrs := make([]string, len(f.Nodes))
+		for i, n := range f.Nodes {
+			addrs[i] = n.Addr()
+			n.Must("CONFIG", "SET", "cluster-identity-login", byIdentity, "requirepass", "secret")
+		}
+		for _, args := range [][]string{
+			{"create", addrs[0], addrs[1], addrs[2], "--replicas", "0", "--yes"},
+			{"add-node", addrs[3], addrs[0], "--replica", "--yes"},
+			{"reshard", addrs[0], "--from", f.Nodes[0].ID, "--to", f.Nodes[1].ID, "--slots", "10", "--yes"},
+			{"check", addrs[0]},
+		} {
+			code, out, errs := sextant("", slices.Concat([]string{"cluster"}, args, []string{"-a", "secret"})...)
+			require.Zero(t, code, out+errs)
+			require.NotContains(t, out+errs, "masterauth")
+		}
 	}
-	out := fails(t, "cluster", "add-node", newcomer.Addr(), f.Nodes[0].Addr(), "--replica", "--yes", "-a", "secret")
-	assert.Contains(t, out, newcomer.Addr()+" has no masterauth")
-	assert.Contains(t, out, "nothing was changed")
 }
 
 func TestErrorsNameTheCauseAndNoSecret(t *testing.T) {

@@ -36,7 +36,7 @@ func (c Config) UsesTLS(p Purpose) bool {
 }
 
 // NodeCredentials returns the credentials with which a node logs in to a member on its own behalf. They are those of a replica.
-// A cluster without replicas often has no masterauth, so requirepass is the fallback.
+// Without masterauth, the node uses its own password, which the members usually share.
 func (c Config) NodeCredentials() Credentials {
 	if password := cmp.Or(c.MasterAuth, c.RequirePass); password != "" {
 		return Credentials{User: c.MasterUser, Password: password}

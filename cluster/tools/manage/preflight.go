@@ -32,7 +32,7 @@ type Fact struct {
 	// Advice is the next step for Err, if the caller knows one.
 	Advice  string
 	Witness bool // cluster-witness
-	// NeedsPassword is true if it has a requirepass, and NoMasterAuth if its masterauth is known to be empty.
+	// NeedsPassword is true if it has a requirepass, and NoMasterAuth if it is a Redis or Valkey server whose masterauth is known to be empty.
 	NeedsPassword, NoMasterAuth bool
 }
 

@@ -108,7 +108,7 @@ func readFact(ctx context.Context, r *session.Remote, f *manage.Fact) error {
 		}
 	}
 	masterAuth, revealed := settings["masterauth"]
-	f.NeedsPassword, f.NoMasterAuth = settings["requirepass"] != "", revealed && masterAuth == ""
+	f.NeedsPassword, f.NoMasterAuth = settings["requirepass"] != "", revealed && masterAuth == "" && f.Server != "sextant"
 	f.LockedOut, f.Witness = f.NeedsPassword && f.NoMasterAuth, settings["cluster-witness"] == "yes" || state["cluster_witness"] == "1"
 	return nil
 }

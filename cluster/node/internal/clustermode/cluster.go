@@ -2,6 +2,9 @@ package clustermode
 
 import (
 	"math"
+	"net/netip"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/sextantdb/sextant/bus"
@@ -38,11 +41,27 @@ func NodeTimeout(v *config.Values) time.Duration {
 // maxBanSeconds keeps cluster-blacklist-ttl within the 32 bits of milliseconds that the bus carries.
 const maxBanSeconds = 30 * 24 * 3600
 
+// boundIP returns the only address of bind besides localhost, or "". Other loopback addresses count, because they let one machine play several.
+func boundIP(bind []string) string {
+	others := slices.DeleteFunc(slices.Clone(bind), func(word string) bool {
+		return slices.Contains([]string{"127.0.0.1", "::1", "localhost"}, strings.TrimPrefix(word, "-"))
+	})
+	if len(others) != 1 {
+		return ""
+	}
+	addr, err := netip.ParseAddr(others[0]) // it refuses an optional address, which the node may lack
+	if err != nil || addr.IsUnspecified() || addr.Zone() != "" {
+		return ""
+	}
+	return addr.Unmap().String()
+}
+
 // coreConfig translates the cluster directives for the machine.
 func coreConfig(v *config.Values, seed uint64) core.Config {
 	c := core.DefaultConfig()
 	c.Seed = seed
 	c.IP, c.Host, c.Name = v.ClusterAnnounceIP, v.ClusterAnnounceHostname, v.ClusterAnnounceHumanNodename
+	c.BoundIP = boundIP(v.Bind)
 	c.Port, c.CPort = uint16(v.Port), uint16(busPort(v))
 	c.Zone = v.AvailabilityZone
 	c.Client = bus.ClientAddr{

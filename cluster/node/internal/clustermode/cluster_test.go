@@ -2,6 +2,7 @@ package clustermode
 
 import (
 	"math"
+	"strings"
 	"testing"
 	"time"
 
@@ -31,5 +32,14 @@ func TestNodeTimeoutBounds(t *testing.T) {
 		v := &config.Values{ClusterNodeTimeout: set}
 		require.Equal(t, want, NodeTimeout(v), set)
 		require.Equal(t, core.Mono(want), coreConfig(v, 0).NodeTimeout, set)
+	}
+}
+
+func TestOnlyASingleBindAddressIsAnnounced(t *testing.T) {
+	for bind, want := range map[string]string{
+		"10.0.0.1": "10.0.0.1", "127.0.0.1 10.0.0.1 -::1": "10.0.0.1", "2001:DB8::1": "2001:db8::1", "127.0.0.2": "127.0.0.2",
+		"": "", "127.0.0.1": "", "* -::*": "", "0.0.0.0": "", "::": "", "10.0.0.1 10.0.1.1": "", "10.0.0.1 ::": "", "-10.0.0.1": "", "db.example": "", "fe80::1%eth0": "",
+	} {
+		require.Equal(t, want, boundIP(strings.Fields(bind)), bind)
 	}
 }

@@ -1,0 +1,32 @@
+//go:build integration
+
+package cluster
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/sextantdb/sextant/integration/proc"
+)
+
+// The nodes see each other's connections come from 127.0.0.1, as they would see another address of a host that has several.
+func TestNodesAnnounceTheirOnlyBindAddress(t *testing.T) {
+	t.Parallel()
+	c := proc.NewCluster(t)
+	for i := range 3 {
+		n := c.NewNode()
+		n.Host = fmt.Sprint("127.0.0.", 2+i)
+		n.Start()
+		require.Contains(t, n.Do("CLUSTER", "NODES"), n.Addr()+"@")
+	}
+	c.Create(0)
+	c.Nodes[0].Restart()
+	c.AwaitHealthy(c.Nodes[1])
+	for _, n := range c.Nodes {
+		for _, other := range c.Nodes {
+			require.Equal(t, other.Addr(), n.View(other).Addr())
+		}
+	}
+}
