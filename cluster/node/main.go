@@ -90,7 +90,21 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		cfg.Alone = true // the default loops leave a quarter of the processors, and only the active ones keep theirs
 	}
 	runtime.GOMAXPROCS(max(procs, 2))
+	if config.LogsToStdout(v) && v.LogLevel != config.LogNothing && sameFile(stdout, stderr) {
+		stderr = io.Discard // the log has each error of a failed start, and the reader would see it twice
+	}
 	return run(cfg, log, title, given.Bytes(), stderr)
+}
+
+// sameFile reports whether two writers are the same terminal, pipe or file.
+func sameFile(a, b io.Writer) bool {
+	info := func(w io.Writer) (info fs.FileInfo) {
+		if f, ok := w.(*os.File); ok {
+			info, _ = f.Stat() // nil after an error, which equals nothing
+		}
+		return info
+	}
+	return os.SameFile(info(a), info(b))
 }
 
 // ConfigText converts --directive arguments to configuration text. A server reads it from standard input if its last argument is

@@ -4,9 +4,10 @@ package main
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
-	"strconv"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -112,6 +113,16 @@ func TestMembersNeedNoMasterauth(t *testing.T) {
 			require.NotContains(t, out+errs, "masterauth")
 		}
 	}
+}
+
+func TestAFailedStartShowsItsErrorOnceOnATerminal(t *testing.T) {
+	t.Parallel()
+	n := proc.NewNode(t)
+	n.WriteFile("users.acl", "user a nonsense\n")
+	server := exec.CommandContext(t.Context(), proc.Binary(), "server", "--dir", n.Dir, "--port", "0", "--unixsocket", "s", "--aclfile", "users.acl")
+	out, err := server.CombinedOutput()
+	require.Error(t, err)
+	require.Equal(t, 1, strings.Count(string(out), "users.acl:1: Syntax error"), "%s", out)
 }
 
 func TestErrorsNameTheCauseAndNoSecret(t *testing.T) {
