@@ -324,7 +324,7 @@ func TestConfig(t *testing.T) {
 
 func TestModulesAreRefused(t *testing.T) {
 	c := newBench(t, nil).Client(0)
-	require.Equal(t, "[]", do(c, "MODULE LIST"))
+	require.Contains(t, do(c, "MODULE LIST"), `"name", "search"`, "FT.CONFIG belongs to a built-in module")
 	require.True(t, strings.HasPrefix(do(c, "MODULE LOAD x"), `-ERR MODULE command not allowed. If the enable-module-command option is set to "local"`))
 	c = newBench(t, func(d *admin.Deps) { d.AllowModule = admin.PermitLocal }).Client(0)
 	require.Contains(t, do(c, "MODULE LOADEX x"), "-ERR Modules are not supported")
