@@ -43,6 +43,8 @@ type Verdict struct {
 	Tolerance tolerance.Report
 	Archive   *Archive // nil if there is none
 	Standby   *Standby // nil if the cluster accepts writes
+
+	Guarantees []Guarantee // by shard
 }
 
 // MemberVerdict describes one member.
@@ -71,6 +73,7 @@ func Assess(c Cluster) Verdict {
 	v := Verdict{Members: map[string]MemberVerdict{}, Tolerance: tolerance.Assess(c.Tolerance()), Archive: archiveOf(c.Members), Standby: standbyOf(c.Members)}
 	findings := Membership(c.Members)
 	shards := c.shardNumbers()
+	v.Guarantees = c.guarantees(shards)
 	for i := range c.Members {
 		m := &c.Members[i]
 		shard := shards[cmp.Or(m.Primary, m.ID)]

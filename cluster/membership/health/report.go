@@ -46,6 +46,7 @@ type Report struct {
 	OpenSlots   int    // marked MIGRATING or IMPORTING
 	WriteError  string // the error reply with which it refuses writes, or would as a primary
 	SaveError   string // why its data is not being persisted
+	AOF         bool   // it writes an AOF
 
 	Replica  bool
 	LinkDown bool
@@ -108,6 +109,7 @@ func ParseReport(f map[string]string) *Report {
 
 		ArchiveProblem: f[FieldArchiveProblem], ReplicasBehind: f[FieldReplicasBehind] == "1", Endpoint: f[FieldEndpoint] == "1",
 	}
+	r.AOF = f["aof_enabled"] == "1"
 	r.Audits = f[FieldAudit] == "1"
 	r.AuditUsers = f[FieldAuditUsers]
 	if ids := f[FieldCannotReach]; ids != "" {

@@ -134,7 +134,7 @@ func (m *Member) replication(primary *Member, shardHasSlots bool) []Finding {
 	if r.LoginRefused() {
 		return []Finding{f.advise("Set masterauth, and masteruser if needed, on %s to credentials that may replicate from its primary.", m.Addr)}
 	}
-	return []Finding{f.advise("Check that %s reaches its primary's client port, and its masterauth. Its log has the error.", m.Addr)}
+	return []Finding{f.advise("Check that %s reaches its primary's client port. Its log has the error.", m.Addr)}
 }
 
 // shortage returns a replica's limit and the size of its shard if the shard does not fit. primary may be nil.

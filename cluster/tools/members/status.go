@@ -22,6 +22,8 @@ type (
 	Verdict = tolerance.Verdict
 	// Finding is a problem or a warning with its code and severity.
 	Finding = health.Finding
+	// Guarantee says what the acknowledged writes of a shard survive.
+	Guarantee = health.Guarantee
 	// ArchiveStatus is the state of a continuous backup.
 	ArchiveStatus = health.Archive
 	// StandbyStatus is the state of a cluster whose role refuses writes.
@@ -95,7 +97,7 @@ func (m *Monitor) Status(ctx context.Context) (_ *ClusterStatus, err error) {
 	verdict, report := o.Assess()
 	nodes := listNodes(o, verdict)
 	return &ClusterStatus{
-		Time: time.Now(), State: string(verdict.State), Nodes: nodes, Guarantees: listGuarantees(nodes, o.Vitals), Migrations: readMigrations(ctx, &m.session, o),
+		Time: time.Now(), State: string(verdict.State), Nodes: nodes, Guarantees: verdict.Guarantees, Migrations: readMigrations(ctx, &m.session, o),
 		Problems: report.Problems, Warnings: report.Warnings, Advice: report.Advice, Tolerance: verdict.Tolerance, Findings: verdict.Findings,
 		Archive: verdict.Archive, Standby: verdict.Standby,
 	}, nil

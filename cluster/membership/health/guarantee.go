@@ -1,9 +1,8 @@
-package members
+package health
 
 import (
+	"cmp"
 	"slices"
-
-	"github.com/sextantdb/sextant/cluster/tools/session"
 )
 
 // Guarantee has the weakest settings of those nodes of a shard that reveal theirs.
@@ -38,11 +37,11 @@ func (g Guarantee) String() string {
 	}[g.Persistence]
 }
 
-func persistenceOf(v session.Vitals) string {
-	switch save, known := v["save"]; {
-	case v["aof_enabled"] == "1" && v["appendfsync"] == "always":
+func (r *Report) persistence() string {
+	switch save, known := r.Settings["save"]; {
+	case r.AOF && r.Settings["appendfsync"] == "always":
 		return "aof-always"
-	case v["aof_enabled"] == "1":
+	case r.AOF:
 		return "aof"
 	case !known:
 		return unknownGuarantee
@@ -60,19 +59,19 @@ func weaker(order []string, current, other string) string {
 	return current
 }
 
-// listGuarantees describes the shards with slots. REQUIRES: nodes are sorted by shard.
-func listGuarantees(nodes []NodeStatus, vitals map[string]session.Vitals) []Guarantee {
-	list := []Guarantee{}
-	for _, n := range nodes {
-		if n.Shard == 0 {
-			continue
+// guarantees describes the shards with slots. shards has their numbers by the id of their primaries.
+func (c *Cluster) guarantees(shards map[string]int) []Guarantee {
+	list := make([]Guarantee, len(shards))
+	for i := range list {
+		list[i] = Guarantee{i + 1, unknownGuarantee, unknownGuarantee}
+	}
+	for i := range c.Members {
+		m := &c.Members[i]
+		if shard := shards[cmp.Or(m.Primary, m.ID)]; shard > 0 {
+			g, r := &list[shard-1], m.report()
+			g.Consistency = weaker(consistencies, g.Consistency, r.Settings["cluster-consistency"])
+			g.Persistence = weaker(persistences, g.Persistence, r.persistence())
 		}
-		if len(list) == 0 || list[len(list)-1].Shard != n.Shard {
-			list = append(list, Guarantee{n.Shard, unknownGuarantee, unknownGuarantee})
-		}
-		g, v := &list[len(list)-1], vitals[n.ID]
-		g.Consistency = weaker(consistencies, g.Consistency, v["cluster-consistency"])
-		g.Persistence = weaker(persistences, g.Persistence, persistenceOf(v))
 	}
 	return list
 }

@@ -1,28 +1,31 @@
-package members
+package health
 
 import (
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/sextantdb/sextant/cluster/tools/session"
+	"github.com/sextantdb/sextant/store/slot"
 )
 
 func TestGuaranteeIsThatOfTheWeakestNode(t *testing.T) {
-	vitals := map[string]session.Vitals{
+	vitals := map[string]map[string]string{
 		"default": {"cluster-consistency": "strict", "aof_enabled": "1", "appendfsync": "everysec", "save": "3600 1"},
 		"always":  {"cluster-consistency": "strict", "aof_enabled": "1", "appendfsync": "always", "save": ""},
 		"old":     {"cluster-consistency": "async", "aof_enabled": "0", "appendfsync": "always", "save": "3600 1"},
 		"cache":   {"cluster-consistency": "async", "aof_enabled": "0", "save": ""},
 	}
-	var nodes []NodeStatus
-	for i, ids := range [][]string{{"always", "default"}, {"default", "old"}, {"always", "dead"}, {"cache"}, {"dead"}} {
-		for _, id := range ids {
-			nodes = append(nodes, NodeStatus{Node: session.Node{ID: id}, Shard: i + 1})
+	c := Cluster{Members: []Member{{ID: "without slots", Report: ParseReport(vitals["cache"])}}}
+	for i, kinds := range [][]string{{"always", "default"}, {"default", "old"}, {"always", "dead"}, {"cache"}, {"dead"}} {
+		primary := Member{ID: strconv.Itoa(i), Report: ParseReport(vitals[kinds[0]])}
+		primary.Slots.Add(slot.Slot(i))
+		c.Members = append(c.Members, primary)
+		for _, kind := range kinds[1:] {
+			c.Members = append(c.Members, Member{ID: kind, Replica: true, Primary: primary.ID, Report: ParseReport(vitals[kind])})
 		}
 	}
-	nodes = append(nodes, NodeStatus{Node: session.Node{ID: "cache"}})
-	got := listGuarantees(nodes, vitals)
+	got := Assess(c).Guarantees
 	require.Equal(t, []Guarantee{
 		{1, "strict", "aof"}, {2, "async", "snapshots"}, {3, "strict", "aof-always"}, {4, "async", "none"}, {5, "unknown", "unknown"},
 	}, got)
