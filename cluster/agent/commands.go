@@ -599,7 +599,7 @@ LOCALSTATE (SLOTS|PATTERNS|HISTORY|MOVING|RECEIPTS|LINEAGE)
     Internal: report a part of this node's state to an endpoint or a tool.
 MEET <ip> <port> [<bus-port>]
     Join the node at that address into one cluster with this node.
-MIGRATESLOTS SLOTSRANGE <start slot> <end slot> [...] NODE <node-id> [RATE <bytes per second>] [NOEVICT] [SLOTSRANGE ...]
+MIGRATESLOTS SLOTSRANGE <start slot> <end slot> [...] NODE <node-id> [RATE <bytes per second>] [NOEVICT] [PLAN <moved slots> <total slots> <elapsed ms>] [SLOTSRANGE ...]
     Start moving slots atomically from this node to another primary. NOEVICT fails the job if the target would have to evict during the copy.
 MIGRATION (IMPORT <start slot> <end slot> [...]|STATUS (ID <id>|ALL)|CANCEL (ID <id>|ALL))
     Start moving slots atomically to this node, or list or cancel such moves.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sextantdb/sextant/cluster/membership/capacity"
+	"github.com/sextantdb/sextant/cluster/membership/slotplan"
 	"github.com/sextantdb/sextant/cluster/tools/manage"
 	"github.com/sextantdb/sextant/cluster/tools/session"
 	"github.com/sextantdb/sextant/resp"
@@ -137,12 +138,7 @@ func (m *mover) runJob(ctx context.Context, b *manage.Transfers, evict bool) (la
 	source := m.cluster.Remotes[b.From]
 	job, found, err := findExport(ctx, source, b)
 	if err == nil && (!found || !job.running()) {
-		argv := session.AppendRanges([]string{"CLUSTER", "MIGRATESLOTS", "SLOTSRANGE"}, b.Slots.Ranges()...)
-		argv = append(argv, "NODE", b.To, "RATE", strconv.FormatInt(m.Rate, 10))
-		if !evict {
-			argv = append(argv, "NOEVICT")
-		}
-		err = source.Do(ctx, argv...)
+		err = m.startJob(ctx, source, b, evict)
 	}
 	reported := time.Now()
 	for delay := jobPoll; err == nil; delay = min(delay+time.Millisecond, session.PollInterval) {
@@ -166,20 +162,30 @@ func (m *mover) runJob(ctx context.Context, b *manage.Transfers, evict bool) (la
 	return last, err
 }
 
+// startJob also tells the source how far the whole move is, so that the console can show it.
+func (m *mover) startJob(ctx context.Context, source *session.Remote, b *manage.Transfers, evict bool) error {
+	argv := session.AppendRanges([]string{"CLUSTER", "MIGRATESLOTS", "SLOTSRANGE"}, b.Slots.Ranges()...)
+	argv = append(argv, "NODE", b.To, "RATE", strconv.FormatInt(m.Rate, 10))
+	if !evict {
+		argv = append(argv, "NOEVICT")
+	}
+	plan := []string{"PLAN", strconv.Itoa(m.slots), strconv.Itoa(m.total), strconv.FormatInt(time.Since(m.began).Milliseconds(), 10)}
+	err := source.Do(ctx, slices.Concat(argv, plan)...)
+	if errors.Is(err, resp.ErrSyntax) { // release 0.11.0 and older lack PLAN
+		return source.Do(ctx, argv...)
+	}
+	return err
+}
+
 func (m *mover) reportJob(j exportJob, slots int) {
 	done, total := j.int("bytes_done"), j.int("bytes_total")
 	text := fmt.Sprintf("moving slots, %d of %d keys, %.1f of %.1f MB", j.int("keys_done"), j.int("keys_total"), float64(done)/1e6, float64(total)/1e6)
 	if j.text("state") == "replicating" {
 		text += ", waiting for the target to store them"
 	} else if eta := j.int("eta_ms"); eta >= 0 {
-		text += fmt.Sprintf(", ETA %v", overallETA(time.Since(m.began), time.Duration(eta)*time.Millisecond, m.slots+slots, m.total).Round(time.Second))
+		text += fmt.Sprintf(", ETA %v", slotplan.TimeLeft(time.Since(m.began), time.Duration(eta)*time.Millisecond, m.slots+slots, m.total).Round(time.Second))
 	}
 	m.ReportProgress(text, m.slots+int(int64(slots-1)*done/max(total, 1)), m.total)
-}
-
-// overallETA estimates the time until total slots have moved, if moved slots are done after the current job's remaining time.
-func overallETA(elapsed, job time.Duration, moved, total int) time.Duration {
-	return job + (elapsed+job)/time.Duration(max(moved, 1))*time.Duration(max(total-moved, 0))
 }
 
 // trimmed holds when a node has deleted the keys of the slots that it gave away, or is busy with another migration.

@@ -20,6 +20,15 @@ type migration struct {
 	KeysDone  int64  `json:"keys_done"`
 	KeysLeft  int64  `json:"keys_left"`
 	ETAMillis int64  `json:"eta_ms,omitempty"`
+
+	Plan planProgress `json:"plan,omitzero"`
+}
+
+// planProgress describes the whole reshard to which an atomic migration belongs.
+type planProgress struct {
+	Done      int64 `json:"done"` // slots
+	Total     int64 `json:"total"`
+	ETAMillis int64 `json:"eta_ms"` // -1 if unknown
 }
 
 // openSlot matches the marks of a key-by-key migration in CLUSTER NODES.
@@ -58,6 +67,7 @@ func atomicExports(reply resp.Value) (all []migration) {
 				Atomic: true, Slots: text("slot_ranges"), Source: text("source_node"), Target: text("target_node"), State: text("state"),
 				Updated:  field(job, "last_update_time").Int,
 				KeysDone: done, KeysLeft: max(field(job, "keys_total").Int-done, 0), ETAMillis: field(job, "eta_ms").Int,
+				Plan: planProgress{field(job, "plan_slots_done").Int, field(job, "plan_slots_total").Int, field(job, "plan_eta_ms").Int},
 			})
 		}
 	}

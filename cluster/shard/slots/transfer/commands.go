@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"math"
 	"net"
 	"slices"
 	"strings"
@@ -25,6 +26,7 @@ const (
 	errOpen        resp.Error = "ERR Slots are being manually migrated"
 	errTooManyJobs resp.Error = "ERR Too many slot migrations are in progress."
 	errArgument    resp.Error = "ERR unknown argument"
+	errPlan        resp.Error = "ERR PLAN needs the slots moved so far, the total number of slots, and the elapsed milliseconds."
 
 	rangeArgs = "(range=start-slot:int end-slot:int)..."
 )
@@ -59,7 +61,8 @@ func Commands(e *Engine) []command.Command {
 		entry("CANCELSLOTMIGRATIONS", 2, admin, "", "OK", "Cancels this node's slot exports.", "O(N), N jobs", (*Engine).cancelExports),
 		flushSlot,
 		list,
-		entry("MIGRATESLOTS", -7, admin, "(job=SLOTSRANGE "+rangeArgs+" NODE node-id [AUTH (auth=username password)] [RATE bytes-per-second:int] [NOEVICT])...", "OK",
+		entry("MIGRATESLOTS", -7, admin, "(job=SLOTSRANGE "+rangeArgs+" NODE node-id [AUTH (auth=username password)] [RATE bytes-per-second:int] [NOEVICT] "+
+			"[PLAN (plan=moved-slots:int total-slots:int elapsed-ms:int)])...", "OK",
 			"Starts moving slots atomically from this node to others.", "O(N), N slots", (*Engine).migrateSlots),
 		migration,
 		entry("TRANSFERSLOTS", -9, admin|command.NoScript|command.NoMulti, "version:int (role=IMPORT|EXPORT|STORE|LOG|KEYS) job-id sender-id receiver-id "+rangeArgs, "OK",
@@ -143,9 +146,31 @@ func parseExports(v *topology.View, args [][]byte) (jobs []*job, _ resp.Error) {
 		if j.noEvict {
 			args = args[1:]
 		}
+		if len(args) >= 4 && command.Is(args[0], "PLAN") {
+			j.plan, refusal = parsePlan(args[1:4])
+			if refusal != "" {
+				return nil, refusal
+			}
+			args = args[4:]
+		}
 		jobs = append(jobs, j)
 	}
 	return jobs, protocol.Unsupported(v)
+}
+
+func parsePlan(args [][]byte) (*plan, resp.Error) {
+	var numbers [3]int64
+	for i, limit := range [...]int64{math.MaxInt32, math.MaxInt32, maxPlanAge.Milliseconds()} {
+		n, ok := value.ParseInt(args[i])
+		if !ok || n < 0 || n > limit {
+			return nil, errPlan
+		}
+		numbers[i] = n
+	}
+	if numbers[0] >= numbers[1] {
+		return nil, errPlan
+	}
+	return &plan{moved: numbers[0], total: numbers[1], began: time.Now().Add(-time.Duration(numbers[2]) * time.Millisecond)}, ""
 }
 
 // parseValkeyRanges reads ranges up to the first word that is not a number.

@@ -38,6 +38,11 @@ var exportRefusals = map[string]string{
 	"SLOTSRANGE 0 5 NODE x":             "ERR Invalid node name: x",
 	"SLOTSRANGE 0 5 NODE $other":        "ERR Unknown node name: $other",
 	"SLOTSRANGE 0 5 NODE $peer RATE -1": "ERR RATE must be a number of bytes per second, or 0 for no limit.",
+
+	"SLOTSRANGE 0 5 NODE $peer NOEVICT PLAN 4 10 1500":        "",
+	"SLOTSRANGE 0 5 NODE $peer PLAN 4 10":                     "ERR syntax error",
+	"SLOTSRANGE 0 5 NODE $peer PLAN 10 10 0":                  string(errPlan),
+	"SLOTSRANGE 0 5 NODE $peer PLAN 4 10 9223372036854775807": string(errPlan),
 }
 
 func TestMigrateSlotsArguments(t *testing.T) {

@@ -40,6 +40,7 @@ type job struct {
 	rate      int64    // bytes per second for the copy; 0 is unlimited
 	login     []string // of an export: the AUTH command that it sends to the target, or nil
 	noEvict   bool     // of an export: the target must not evict before the handoff
+	plan      *plan    // of an export; may be nil
 	created   time.Time
 	term      context.Context
 	ctx       context.Context // a child of term
@@ -55,6 +56,15 @@ type job struct {
 	reserved                                   atomic.Int64 // bytes that an admitted import has yet to receive
 	received                                   atomic.Int64 // memory that an import's keys take
 }
+
+// plan is the larger move to which a job belongs, as the client has described it. It affects only the job's status.
+type plan struct {
+	moved, total int64 // slots; moved excludes those of this job
+	began        time.Time
+}
+
+// maxPlanAge keeps the time arithmetic on a plan from overflowing.
+const maxPlanAge = 365 * 24 * time.Hour
 
 type status struct {
 	peer             bus.NodeID

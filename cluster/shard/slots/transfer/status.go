@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sextantdb/sextant/cluster/membership/slotplan"
 	"github.com/sextantdb/sextant/resp"
 	"github.com/sextantdb/sextant/store/slot"
 	"github.com/sextantdb/sextant/store/stat"
@@ -27,7 +28,7 @@ const (
 	valkeyStatusReply = "[{'name': bulk, 'operation': 'EXPORT' | 'IMPORT', 'slot_ranges': bulk, 'target_node': bulk, 'source_node': bulk, " +
 		"'create_time': int, 'last_update_time': int, 'last_ack_time': int, 'state': bulk, 'message': bulk, 'cow_size': int, " +
 		"'remaining_repl_size': int, 'keys_done'?: int, 'keys_total'?: int, 'bytes_done'?: int, 'bytes_total'?: int, 'eta_ms'?: int, " +
-		"'write_pause_ms'?: int}...]"
+		"'write_pause_ms'?: int, 'plan_slots_done'?: int, 'plan_slots_total'?: int, 'plan_eta_ms'?: int}...]"
 	redisStatusReply = "[{'id': bulk, 'slots': bulk, 'source': bulk, 'dest': bulk, 'operation': 'migrate' | 'import', 'state': bulk, " +
 		"'last_error': bulk, 'retries': int, 'create_time': int, 'start_time': int, 'end_time': int, 'write_pause_ms': int}...]"
 )
@@ -77,12 +78,15 @@ func (r report) int(name string, value int64) {
 }
 
 func (r report) valkey() {
+	fields := 12
 	if r.exporting {
-		r.w.Map(18)
+		fields += 6
 		defer r.progress()
-	} else {
-		r.w.Map(12)
 	}
+	if r.plan != nil {
+		fields += 3
+	}
+	r.w.Map(fields)
 	r.text("name", r.id)
 	r.byRole("operation", [2]string{"EXPORT", "IMPORT"})
 	r.text("slot_ranges", formatRanges(&r.slots))
@@ -112,6 +116,26 @@ func (r report) progress() {
 	r.int("bytes_total", total)
 	r.int("eta_ms", eta)
 	r.int("write_pause_ms", r.now.pause.Milliseconds())
+	if r.plan != nil {
+		r.planProgress(float64(done)/float64(max(total, 1)), eta)
+	}
+}
+
+// planProgress takes the share of the job that is copied, and the job's remaining milliseconds or -1.
+func (r report) planProgress(copied float64, eta int64) {
+	slots := int64(r.slots.Len())
+	done := int64(float64(slots-1) * copied)
+	if r.now.phase == succeeded {
+		done = slots
+	} else if r.now.phase.finished() {
+		done = 0
+	}
+	if eta >= 0 {
+		eta = slotplan.TimeLeft(time.Since(r.plan.began), time.Duration(eta)*time.Millisecond, int(r.plan.moved+slots), int(r.plan.total)).Milliseconds()
+	}
+	r.int("plan_slots_done", min(r.plan.moved+done, r.plan.total))
+	r.int("plan_slots_total", r.plan.total)
+	r.int("plan_eta_ms", eta)
 }
 
 func (r report) redis() {
