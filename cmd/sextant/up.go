@@ -143,9 +143,16 @@ func stopSignals() (first, second context.Context, release func()) {
 
 func printUp(t *terminal, cluster *local.Cluster, nodes []local.Node, asJSON bool) {
 	clientFlags := fmt.Sprintf("-c -p %d", cluster.Shape().Port)
-	// The last node starts as a replica, so its console outlives the primary that the user is invited to kill.
-	console, endpoint := nodes[len(nodes)-1].Console, nodes[len(nodes)-1].Endpoint
-	reader := nodes[len(nodes)-1].Reader
+	// The last node starts as a replica, so its ports outlive the primary that the user is invited to kill.
+	endpoint, reader := nodes[len(nodes)-1].Endpoint, nodes[len(nodes)-1].Reader
+	// A console runs commands without a key on its own node, so it must be a primary's. The user is least likely to kill the last one.
+	host := nodes[0]
+	for _, n := range nodes {
+		if n.Slots != "" {
+			host = n
+		}
+	}
+	console := host.Console
 	if asJSON {
 		printJSON(t, struct {
 			Event    string       `json:"event"`
@@ -173,7 +180,7 @@ func printUp(t *terminal, cluster *local.Cluster, nodes []local.Node, asJSON boo
 		fmt.Fprintf(t.out, "Reader: redis://%s (for reads from replicas; every node has one, starting at %s)\n", reader, nodes[0].Reader)
 	}
 	if console != "" {
-		fmt.Fprintf(t.out, "Console: %s (every node serves it, starting at %s)\n", console, nodes[0].Console)
+		fmt.Fprintf(t.out, "Console: %s (on the primary %s; every node serves it, starting at %s)\n", console, host.Addr, nodes[0].Console)
 	}
 	fmt.Fprintf(t.out, "Try: sextant cli %s\nKill a primary (kill -9 <pid>) to see its replica take over. Ctrl-C stops all nodes; the data stays.\n", clientFlags)
 }

@@ -60,10 +60,10 @@ func startUpWith(t *testing.T, exe string, args ...string) *upRun {
 
 // event waits for the next line of output.
 func (u *upRun) event() (e struct {
-	Event, Error, Advice, Dir, Try, Cause string
-	Port                                  int
-	OK                                    bool
-	Nodes                                 json.RawMessage
+	Event, Error, Advice, Dir, Try, Cause, Console string
+	Port                                           int
+	OK                                             bool
+	Nodes                                          json.RawMessage
 }) {
 	u.t.Helper()
 	select {
@@ -83,6 +83,8 @@ func (u *upRun) up() []local.Node {
 	require.Equal(u.t, "up", e.Event, "%s %s\n%s", e.Error, e.Advice, u.errs)
 	var nodes []local.Node
 	require.NoError(u.t, json.Unmarshal(e.Nodes, &nodes))
+	onPrimary := slices.ContainsFunc(nodes, func(n local.Node) bool { return n.Console == e.Console && n.Role == "primary" })
+	require.True(u.t, onPrimary, "the console %s is a primary's", e.Console)
 	return nodes
 }
 
