@@ -59,6 +59,9 @@ type (
 	Command = api.Command
 )
 
+// IsClientName reports whether a client's name is that of a console's connection.
+func IsClientName(name string) bool { return api.IsClientName(name) }
+
 // Console is a running HTTP server.
 type Console struct {
 	http    http.Server

@@ -182,12 +182,21 @@ func (s *server) connect(ctx context.Context, target peers.Endpoint, user creden
 	socket := s.own.track(dialed.Conn())
 	c := &conn{client: client.New(&cappedConn{Conn: socket}, client.Options{Limits: resp.ReadLimits{MaxElems: maxReplyElems}})}
 	defer context.AfterFunc(ctx, func() { _ = c.client.Close() })()
-	// AUTH is needed even without a password: the node's certificate may have selected another user.
-	if err := peers.Login(ctx, c.client, peers.Credentials{User: user.User, Password: user.Password}); err != nil {
+	if err := c.logIn(ctx, user); err != nil {
 		_ = socket.Close()
 		return nil, nil, err
 	}
 	return c, socket, nil
+}
+
+// logIn names the connection with HELLO, which needs no permission. It authenticates even without a password, because the node's
+// certificate may have selected another user.
+func (c *conn) logIn(ctx context.Context, user credentials) error {
+	_, err := c.do("HELLO", "2", "AUTH", user.User, user.Password, "SETNAME", clientName(ctx))
+	if errorCode(err) == "ERR" { // rename-command can remove HELLO
+		return peers.Login(ctx, c.client, peers.Credentials{User: user.User, Password: user.Password})
+	}
+	return err
 }
 
 // nodeResult is one member's part of a reply.

@@ -15,7 +15,7 @@ type sample map[string]float64
 
 // history returns the samples that each node keeps of itself.
 func (s *server) history(ctx context.Context, user credentials, in historyRequest) ([]nodeResult[[]sample], error) {
-	return gather(ctx, s, user, s.members(), func(c *conn, m member) ([]sample, error) {
+	return gather(polling(ctx), s, user, s.members(), func(c *conn, m member) ([]sample, error) {
 		reply, err := c.do("INFO", "history")
 		samples := []sample{}
 		for line := range strings.SplitSeq(reply.Text(), "\r\n") {

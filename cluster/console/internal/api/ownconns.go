@@ -1,10 +1,32 @@
 package api
 
 import (
+	"context"
 	"net"
 	"sync"
 	"time"
 )
+
+// The names of the console's connections, by which every node and every console can recognize them.
+const (
+	actionClientName = "sextant-console"          // for what a user has asked for
+	pollClientName   = actionClientName + "-poll" // for what a page repeats by itself
+)
+
+// IsClientName reports whether a client's name is that of a console's connection.
+func IsClientName(name string) bool { return name == actionClientName || name == pollClientName }
+
+type pollingKey struct{}
+
+// polling marks the connections that are opened under the returned context as a page's periodic requests.
+func polling(ctx context.Context) context.Context { return context.WithValue(ctx, pollingKey{}, true) }
+
+func clientName(ctx context.Context) string {
+	if ctx.Value(pollingKey{}) != nil {
+		return pollClientName
+	}
+	return actionClientName
+}
 
 // ownConnGrace is how long a closed connection stays listed, because its lines of MONITOR may still be on their way.
 const ownConnGrace = 5 * time.Second

@@ -42,7 +42,7 @@ func (s *server) slots(ctx context.Context, user credentials, in slotsRequest) (
 	if in.Memory {
 		budget = keysPerStep
 	}
-	return gather(ctx, s, user, s.primaries(), func(c *conn, m member) (slotStats, error) {
+	return gather(polling(ctx), s, user, s.primaries(), func(c *conn, m member) (slotStats, error) {
 		stats := slotStats{}
 		for first := 0; first < slot.Count; first += slotsPerStep {
 			last := first + slotsPerStep - 1

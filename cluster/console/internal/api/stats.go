@@ -21,7 +21,6 @@ type nodeStats struct {
 	Caches     string           `json:"cache_databases,omitempty"`
 	Cached     int64            `json:"cache_memory,omitempty"`
 	Protected  int64            `json:"protected_memory,omitempty"`
-	Clients    int64            `json:"clients"`
 	Keys       map[string]int64 `json:"keys"` // by database
 	Offset     int64            `json:"offset"`
 	Primary    string           `json:"primary,omitempty"`
@@ -32,7 +31,7 @@ type nodeStats struct {
 }
 
 func (s *server) stats(ctx context.Context, user credentials, _ none) ([]nodeResult[nodeStats], error) {
-	results := gather(ctx, s, user, s.members(), func(c *conn, m member) (nodeStats, error) {
+	results := gather(polling(ctx), s, user, s.members(), func(c *conn, m member) (nodeStats, error) {
 		replies, err := c.pipeline([]string{"INFO"}, []string{"LATENCY", "HISTOGRAM"})
 		if err == nil {
 			err = replies[0].Err()
@@ -57,8 +56,7 @@ func parseInfo(text string) nodeStats {
 		Commands: number(f["total_commands_processed"]), Memory: number(f["used_memory"]), MaxMemory: number(f["maxmemory"]),
 		Saved:  number(f["compression_saved_bytes"]),
 		Caches: f["maxmemory_cache_databases"], Cached: number(f["mem_cache_databases"]), Protected: number(f["mem_protected"]),
-		Clients: max(number(f["connected_clients"])-1, 0), // without this connection
-		Offset:  number(f["master_repl_offset"]), Keys: map[string]int64{}, Replicas: map[string]int64{},
+		Offset: number(f["master_repl_offset"]), Keys: map[string]int64{}, Replicas: map[string]int64{},
 	}
 	if f["master_host"] != "" {
 		stats.Primary = net.JoinHostPort(f["master_host"], f["master_port"])
@@ -84,7 +82,7 @@ func mergeHistograms(reply resp.Value) map[int64]int64 {
 	calls := map[int64]int64{}
 	for i := 0; i+1 < len(reply.Elems); i += 2 {
 		switch name, _, _ := strings.Cut(reply.Elems[i].Text(), "|"); name {
-		case "auth", "info", "latency", "cluster", "client", "slowlog", "hotkeys", "replconf", "psync", "ping":
+		case "auth", "hello", "info", "latency", "cluster", "client", "slowlog", "hotkeys", "replconf", "psync", "ping":
 			continue
 		}
 		buckets, below := field(reply.Elems[i+1], "histogram_usec").Elems, int64(0)

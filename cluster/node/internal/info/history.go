@@ -8,6 +8,12 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/sextantdb/sextant/cluster/console"
+	"github.com/sextantdb/sextant/resp/command"
+	"github.com/sextantdb/sextant/resp/command/dist"
+	"github.com/sextantdb/sextant/resp/server"
+	"github.com/sextantdb/sextant/resp/session"
 )
 
 const (
@@ -19,6 +25,7 @@ const (
 type reading struct {
 	uptime                       time.Duration // monotonic
 	ops, hits, misses, evictions int64
+	monitoring                   int64 // the part of ops that isMonitoring
 	cpu                          time.Duration
 	memory, clients              int64
 	primary                      bool
@@ -64,8 +71,9 @@ func (h *history) add(now time.Time, read func() reading) {
 		}
 		return float64(to-from) / seconds
 	}
+	ops := max(rate(r.ops, before.ops)-rate(r.monitoring, before.monitoring), 0) // only the latter counts the replication stream
 	text := fmt.Sprintf("time=%d,ops_per_sec=%.1f,hits_per_sec=%.1f,misses_per_sec=%.1f,evictions_per_sec=%.1f,cpu_percent=%.1f,memory=%d,clients=%d,primary=%d",
-		at.Unix(), rate(r.ops, before.ops), rate(r.hits, before.hits), rate(r.misses, before.misses), rate(r.evictions, before.evictions),
+		at.Unix(), ops, rate(r.hits, before.hits), rate(r.misses, before.misses), rate(r.evictions, before.evictions),
 		100*(r.cpu-before.cpu).Seconds()/seconds, r.memory, r.clients, boolInt(r.primary))
 	rows := slices.DeleteFunc(slices.Clone(h.load()), func(row historyRow) bool {
 		return at.Sub(row.at) >= historySpan || !row.at.Before(at) // the second case follows a step back of the clock
@@ -80,13 +88,39 @@ func (h *history) emit(emit func(name, value string)) {
 	}
 }
 
+// isMonitoring reports whether a command sets up a connection, or inspects or administers the node. Consoles, tools and replicas send
+// these all the time.
+func isMonitoring(c *command.Command) bool {
+	return c.Group == command.Connection || c.Group == command.Cluster || c.Flags&command.Admin != 0 || c.Dist.Has(dist.Reports)
+}
+
+func (n *Node) monitoringCalls() (calls int64) {
+	for _, c := range n.Dispatcher.Table().All() {
+		if isMonitoring(c) {
+			calls += n.Commands.Stat(c.ID()).Calls
+		}
+	}
+	return calls
+}
+
+func (n *Node) clientsWithoutConsoles() int64 {
+	clients := n.Server.Stats.Connected.Load()
+	n.Dispatcher.Each(func(s *session.Session, _ *server.Conn) bool {
+		if console.IsClientName(s.Name()) {
+			clients--
+		}
+		return true
+	})
+	return max(clients, 0)
+}
+
 func (n *Node) reading() reading {
 	var usage unix.Rusage
 	_ = unix.Getrusage(unix.RUSAGE_SELF, &usage) // the CPU time is 0 if it fails
 	keyspace := n.Store.Stats()
 	return reading{
-		uptime: time.Since(n.Started), ops: n.Dispatcher.Commands(), hits: keyspace.Hits, misses: keyspace.Misses,
+		uptime: time.Since(n.Started), ops: n.Dispatcher.Commands(), monitoring: n.monitoringCalls(), hits: keyspace.Hits, misses: keyspace.Misses,
 		evictions: n.Dispatcher.Stats.Evicted.Load(), cpu: time.Duration(usage.Utime.Nano() + usage.Stime.Nano()),
-		memory: n.Memory().Used, clients: n.Server.Stats.Connected.Load(), primary: !n.Repl.IsReplica(),
+		memory: n.Memory().Used, clients: n.clientsWithoutConsoles(), primary: !n.Repl.IsReplica(),
 	}
 }

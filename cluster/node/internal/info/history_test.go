@@ -14,7 +14,8 @@ func TestHistory(t *testing.T) {
 	pass := func(seconds int) {
 		for range seconds {
 			now, r.uptime = now.Add(time.Second), r.uptime+time.Second
-			r.ops, r.hits, r.misses, r.evictions, r.cpu = r.ops+10, r.hits+3, r.misses+1, r.evictions+2, r.cpu+time.Second/4
+			r.ops, r.hits, r.misses, r.evictions, r.cpu = r.ops+16, r.hits+3, r.misses+1, r.evictions+2, r.cpu+time.Second/4
+			r.monitoring += 6
 			h.add(now, func() reading { return r })
 		}
 	}
