@@ -23,6 +23,9 @@ func (s *server) slowlog(ctx context.Context, user credentials, _ none) ([]nodeR
 		reply, err := c.do("SLOWLOG", "GET", "128")
 		entries := []slowCommand{}
 		for _, e := range reply.Elems {
+			if elem(e, 5).Text() == pollClientName {
+				continue
+			}
 			entries = append(entries, slowCommand{
 				At: elem(e, 1).Int * 1000, Micros: elem(e, 2).Int, Command: words(elem(e, 3).Elems),
 				Client: strings.TrimSpace(elem(e, 4).Text() + " " + abbreviate(elem(e, 5).Str)),
@@ -55,11 +58,11 @@ func (s *server) clients(ctx context.Context, user credentials, _ none) ([]nodeR
 		if err != nil {
 			return clientList{}, err
 		}
-		all, own := []clientInfo{}, c.client.LocalAddr().String()
+		all := []clientInfo{}
 		for line := range strings.Lines(reply.Text()) {
 			f := parseFields(strings.TrimSpace(line), " ", "=")
 			text := func(name string) string { return abbreviate([]byte(f[name])) }
-			if f["addr"] != own {
+			if !IsClientName(f["name"]) {
 				all = append(all, clientInfo{
 					Addr: text("addr"), Name: text("name"), User: text("user"), Library: text("lib-name"), Command: text("cmd"),
 					Flags: text("flags"), Age: number(f["age"]), Idle: number(f["idle"]), Memory: number(f["tot-mem"]),

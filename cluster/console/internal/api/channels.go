@@ -43,7 +43,7 @@ func (s *server) channels(ctx context.Context, user credentials, in channelsRequ
 		defer cancel()
 	}
 	members := slices.DeleteFunc(s.members(), func(m member) bool { return m.Witness })
-	return gather(ctx, s, user, members, func(c *conn, _ member) (channelList, error) {
+	return gather(polling(ctx), s, user, members, func(c *conn, _ member) (channelList, error) {
 		list := channelList{Channels: []channelInfo{}, Listed: in.List}
 		if reply, err := c.do("INFO", "stats"); err == nil {
 			info := resp.ParseInfo(reply.Text())
