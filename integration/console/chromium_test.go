@@ -30,6 +30,8 @@ type browser struct {
 	id      int
 	inStep  bool
 	missed  string // what the current attempt at a step did not find
+
+	width, height int // of the last resize
 }
 
 type devtoolsResult struct {
@@ -140,6 +142,12 @@ func (b *browser) onPage(title string, step func()) {
 func (b *browser) see(selector, text string)   { b.t.Helper(); b.with(selector, text, "") }
 func (b *browser) click(selector, text string) { b.t.Helper(); b.with(selector, text, "el.click()") }
 
+// resize sets the size of the page. 0 restores that of the window.
+func (b *browser) resize(width, height int) {
+	b.width, b.height = width, height
+	b.call("Emulation.setDeviceMetricsOverride", fmt.Sprintf(`{"width":%d,"height":%d,"deviceScaleFactor":1,"mobile":false}`, width, height))
+}
+
 // screenshot saves the page, also in a narrow window, if SEXTANT_SCREENSHOTS names a directory.
 func (b *browser) screenshot(name string) {
 	dir := os.Getenv("SEXTANT_SCREENSHOTS")
@@ -150,7 +158,7 @@ func (b *browser) screenshot(name string) {
 		require.NoError(b.t, os.WriteFile(filepath.Join(dir, name+".png"), b.call("Page.captureScreenshot", "{}").Data, 0o644))
 	}
 	save(name)
-	b.call("Emulation.setDeviceMetricsOverride", `{"width":480,"height":1400,"deviceScaleFactor":1,"mobile":false}`)
+	defer b.resize(b.width, b.height)
+	b.resize(480, 1400)
 	save(name + "-narrow")
-	b.call("Emulation.clearDeviceMetricsOverride", "{}")
 }

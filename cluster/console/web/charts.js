@@ -50,7 +50,7 @@ function chart(title, source, figure, format, signal, ceiling) {
     const last = points.at(-1);
     current.textContent = format(highest.includes(figure) ? max([...last.shards.values()].map(s => s[figure])) : last.total[figure]);
     const data = [points.map(p => p.time), ...model.shards.map(s => points.map(p => p.shards.get(s.id)?.[figure] ?? null))];
-    const layout = `${host.clientWidth} ${model.shards.length}`;
+    const layout = `${host.clientWidth} ${model.shards.map(s => s.id + s.color)}`;
     if (layout === plotted) return plot.setData(data);
     plot?.destroy();
     plot = new uPlot(options(), data, host);

@@ -8,14 +8,27 @@ const keptSeconds = 3600;
 const byNode = new Map(); // node id → Map of samples by time
 export const recorded = {points: []}; // in the form of model.history
 
-function figures(nodes, time) {
-  const samplesOf = list => list.map(n => byNode.get(n.id)?.get(time)).filter(Boolean);
-  const all = samplesOf(nodes), total = name => sum(all.map(s => s[name])), lookups = total('hits_per_sec') + total('misses_per_sec');
+// latestSample has a node's current rates. Unlike its counters, they omit the requests of consoles and other monitoring.
+export const latestSample = node => (model.stats.has(node.id) ? [...byNode.get(node.id)?.values() ?? []].at(-1) : undefined);
+
+// A shard without a sample of its primary has a gap, because its replicas know only a part of its figures.
+function samplesOf(shard, time) {
+  const all = shard.nodes.map(n => byNode.get(n.id)?.get(time)).filter(Boolean);
+  return !model.overview.cluster || all.some(s => s.primary) ? all : [];
+}
+
+function figures(all) {
+  const total = name => sum(all.map(s => s[name])), lookups = total('hits_per_sec') + total('misses_per_sec');
   return {
     ops: total('ops_per_sec'), cpu: total('cpu_percent'), evictions: total('evictions_per_sec'), clients: total('clients'),
     hitRatio: lookups ? 100 * total('hits_per_sec') / lookups : null,
-    memory: sum(all.filter(s => s.primary).map(s => s.memory)),
+    memory: sum(all.filter(s => s.primary || !model.overview.cluster).map(s => s.memory)),
   };
+}
+
+function pointAt(time) {
+  const samples = model.shards.map(s => samplesOf(s, time));
+  return {time, total: figures(samples.flat()), shards: new Map(model.shards.map((s, i) => [s.id, figures(samples[i])]))};
 }
 
 export async function refreshHistory(signal) {
@@ -33,7 +46,6 @@ export async function refreshHistory(signal) {
     for (const time of samples.keys()) if (time <= last - keptSeconds) samples.delete(time);
     if (!samples.size) byNode.delete(id);
   }
-  const points = Array.from({length: keptSeconds / sampleSeconds}, (_, i) => last - keptSeconds + (i + 1) * sampleSeconds).map(time =>
-    ({time, total: figures(model.overview.nodes, time), shards: new Map(model.shards.map(s => [s.id, figures(s.nodes, time)]))}));
+  const points = Array.from({length: keptSeconds / sampleSeconds}, (_, i) => last - keptSeconds + (i + 1) * sampleSeconds).map(pointAt);
   recorded.points = points.slice(points.findIndex(p => p.total.ops != null));
 }

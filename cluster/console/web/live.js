@@ -25,9 +25,15 @@ export function liveFeed(signal, columns, hint, onBatch = () => {}) {
     }
   }, signal);
 
+  function showStopped() {
+    [stop.hidden, add] = [true, () => {}];
+    status.querySelector('.badge')?.replaceWith(badge('plain', 'stopped'));
+  }
+
   const start = (route, request) => attempt(message, async () => {
     const running = restart(), table = tableOf(columns, []), rows = table.querySelector('tbody');
     fill(message);
+    showStopped(); // restart has ended the previous feed, and this one may be refused
     const {id} = await call(route, request); // not aborted, because only its reply can stop the feed
     const end = () => call('feed', {id, stop: true}).catch(() => {}); // the node also ends a feed that is no longer read
     if (running.aborted) return end();
@@ -57,16 +63,13 @@ export function liveFeed(signal, columns, hint, onBatch = () => {}) {
         received += batch.lines?.length ?? 0;
         add([...batch.lines ?? [], ...(batch.gaps ?? []).map(g => ({...g, gap: true}))]);
         fill(status, h('small', fmt.plural(received + batch.dropped, 'line'), batch.dropped > 0 && `, ${fmt.count(batch.dropped)} dropped`,
-          received > maxRows && `; showing the newest ${maxRows}`),
+          received + batch.dropped > maxRows && `; showing the newest ${maxRows}`),
           batch.ended ? badge('plain', 'stopped') : badge('info', batch.ready ? 'live' : 'connecting'));
         if (batch.ended && !stopping) fill(message, notice(batch.ended.startsWith('Stopped') ? 'plain' : 'bad', batch.ended));
         onBatch(batch);
       }
     } finally {
-      if (!running.aborted) {
-        [stop.hidden, add] = [true, () => {}];
-        status.querySelector('.badge')?.replaceWith(badge('plain', 'stopped'));
-      }
+      if (!running.aborted) showStopped();
     }
   });
   return {content: [message, body], status, stop, start};

@@ -30,19 +30,41 @@ export const mayQuery = () => Boolean(model.overview?.user || model.overview?.gu
 export const labelOf = n => (n.name ? `${n.name} (${n.addr})` : n.addr);
 export const addrOf = id => labelOf(model.overview.nodes.find(n => n.id === id) ?? {addr: id.slice(0, 8)});
 
-function shardsOf({nodes, cluster}) {
-  const shards = [...new Set(nodes.map(n => n.shard))].map(id => {
-    const members = nodes.filter(n => n.shard === id)
-      .sort((a, b) => !a.slots - !b.slots || a.replica - b.replica || a.addr.localeCompare(b.addr));
-    const slots = members[0].slots ?? [];
-    return {id, nodes: members, slots, size: sum(slots.map(([first, last]) => last - first + 1)) ?? 0};
-  });
-  // The order of addresses survives failovers and slot moves, so a shard keeps its colour.
-  const lowestAddr = shard => shard.nodes.map(n => n.addr).sort()[0];
-  shards.sort((a, b) => lowestAddr(a).localeCompare(lowestAddr(b), 'en', {numeric: true}));
-  const number = shard => shard.nodes[0].shard_number || slotCount + 1;
-  const name = shard => (!cluster ? 'This node' : shard.size ? `Shard ${number(shard)}` : `Shard of ${shard.nodes[0].addr}`);
-  return shards.map((shard, i) => ({...shard, color: shardColor(i), name: name(shard)})).sort((a, b) => number(a) - number(b));
+// A node is down once it does not answer, as in sextant cluster status. The cluster's own verdict, n.health, comes later.
+export const isUp = n => !['failed', 'unreachable', 'suspected'].includes(n.condition);
+export const byAddr = (a, b) => a.localeCompare(b, 'en', {numeric: true});
+
+// A shard keeps its number and its colour while the page is open, although status renumbers the shards when slots move.
+const numbers = new Map(), colors = new Map(); // by shard id
+
+// assign gives each of ids that lacks one its preferred number, or else the lowest free one.
+function assign(assigned, ids, preferred = () => 1) {
+  for (const id of ids.filter(id => !assigned.has(id))) {
+    const taken = new Set(assigned.values());
+    let n = preferred(id);
+    if (taken.has(n)) for (n = 1; taken.has(n);) n++;
+    assigned.set(id, n);
+  }
+}
+
+function shardsOf({nodes, cluster, guarantees}) {
+  const shards = new Map([...Map.groupBy(nodes, n => n.shard)].map(([id, members]) => {
+    members.sort((a, b) => !a.slots - !b.slots || a.replica - b.replica || byAddr(a.addr, b.addr));
+    const slots = members[0].slots ?? [], statusNumber = members[0].shard_number;
+    const size = sum(slots.map(([first, last]) => last - first + 1)) ?? 0;
+    return [id, {id, nodes: members, slots, size, statusNumber, guarantee: guarantees?.find(g => g.shard === statusNumber)}];
+  }));
+  for (const assigned of [numbers, colors]) for (const id of assigned.keys()) if (!shards.has(id)) assigned.delete(id);
+  // The order of addresses survives failovers and slot moves, so a reload keeps the colours too.
+  const lowestAddr = id => shards.get(id).nodes.map(n => n.addr).sort(byAddr)[0];
+  const ids = [...shards.keys()].sort((a, b) => byAddr(lowestAddr(a), lowestAddr(b)));
+  assign(colors, ids);
+  assign(numbers, ids.filter(id => shards.get(id).size), id => shards.get(id).statusNumber);
+  return ids.map(id => {
+    const shard = shards.get(id), number = numbers.get(id);
+    const name = !cluster ? 'This node' : number ? `Shard ${number}` : `Shard of ${shard.nodes[0].addr}`;
+    return {...shard, number, name, color: shardColor(colors.get(id) - 1)};
+  }).sort((a, b) => (a.number ?? slotCount + 1) - (b.number ?? slotCount + 1));
 }
 
 export async function refreshOverview() {
@@ -69,11 +91,10 @@ function percentile(buckets, share) {
   return null;
 }
 
-// derive adds rates, unless the node restarted or reset its counters between the samples.
+// derive adds the latencies since the last sample, unless the node restarted or reset its counters between the samples.
 function derive(now, before) {
   const stats = {...now, keyCount: sum(Object.values(now.keys)) ?? 0, buckets: []};
   if (before?.run_id === now.run_id && now.commands >= before.commands && now.micros > before.micros) {
-    stats.ops = (now.commands - before.commands) / (now.micros - before.micros) * 1e6;
     stats.buckets = Object.entries(now.latency)
       .map(([bound, calls]) => [+bound, calls - (before.latency[bound] ?? 0)]).filter(([, calls]) => calls > 0);
   }
@@ -89,18 +110,17 @@ function addLag() {
   }
 }
 
-// figures counts data on primaries only, because replicas repeat it.
+// figures counts data on primaries only, because replicas repeat it. Without a primary, the replicas' figures would mislead.
 export function figures(nodes) {
   const statsOf = list => list.map(n => model.stats.get(n.id)).filter(Boolean);
   const all = statsOf(nodes), primaries = statsOf(nodes.filter(n => !n.replica));
+  if (!primaries.length) return {};
   return {
-    ops: sum(all.map(s => s.ops)),
     latency: percentile(all.flatMap(s => s.buckets), 0.99),
     memory: sum(primaries.map(s => s.memory)),
     saved: sum(primaries.map(s => s.compression_saved ?? 0)),
     limit: primaries.every(s => s.max_memory) ? sum(primaries.map(s => s.max_memory)) : null,
     keys: sum(primaries.map(s => s.keyCount)),
-    clients: sum(all.map(s => s.clients)),
     lag: max(all.map(s => s.lag)),
   };
 }

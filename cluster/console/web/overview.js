@@ -2,22 +2,22 @@
 import {charts} from './charts.js';
 import {badge, card, failures, h, notice, patch, swatch, table, tableOf, tableRow} from './dom.js';
 import * as fmt from './format.js';
-import {migrationsCard} from './migrations.js';
-import {figures, mayQuery, model, slotCount, sum, watch} from './model.js';
+import {latestSample} from './history.js';
+import {runningMigrationsCard} from './migrations.js';
+import {figures, isUp, mayQuery, model, slotCount, sum, watch} from './model.js';
 import {recentEvents} from './timeline.js';
 
-const online = node => node.health === 'online';
 const stat = name => node => model.stats.get(node.id)?.[name];
 
 function tiles() {
-  const {nodes, cluster, tolerance, archive, standby} = model.overview, total = figures(nodes);
+  const {nodes, cluster, tolerance, archive, standby} = model.overview, total = figures(nodes), samples = nodes.map(latestSample).filter(Boolean);
   const tile = (label, value, note) => h('div.card.tile', h('small', label), h('b', value), h('small', note));
   const serving = model.shards.filter(s => s.size), silent = serving.filter(s => !model.stats.has(s.nodes[0].id)).length;
   const scope = !mayQuery() ? 'needs a login' : silent ? `without ${fmt.plural(silent, 'shard')}` : cluster ? 'on primaries' : 'on this node';
   return [
     cluster && [
-      tile('Nodes online', `${nodes.filter(online).length} / ${nodes.length}`, fmt.plural(serving.length, 'shard')),
-      tile('Slots online', fmt.count(sum(serving.filter(s => online(s.nodes[0])).map(s => s.size)) ?? 0), `of ${fmt.count(slotCount)}`),
+      tile('Nodes online', `${nodes.filter(isUp).length} / ${nodes.length}`, fmt.plural(serving.length, 'shard')),
+      tile('Slots online', fmt.count(sum(serving.filter(s => isUp(s.nodes[0])).map(s => s.size)) ?? 0), `of ${fmt.count(slotCount)}`),
       tile('Votes reachable', `${tolerance.quorum.live} / ${tolerance.quorum.total}`, `${tolerance.quorum.needed} needed for a quorum`),
     ],
     archive && tile('Archive lag', `${(archive.lag_ms / 1000).toFixed(1)} s`, `clock skew ${archive.clock_skew_ms} ms`),
@@ -25,7 +25,7 @@ function tiles() {
     tile('Keys', fmt.count(total.keys), scope),
     tile('Memory', fmt.bytes(total.memory), (total.limit ? `of ${fmt.bytes(total.limit)} ${scope}` : scope) +
       (total.saved > 0 ? `; compression saves ${fmt.bytes(total.saved)}` : '')),
-    tile('Clients', fmt.count(total.clients), mayQuery() ? `on ${fmt.plural(model.stats.size, 'node')}` : scope),
+    tile('Clients', fmt.count(sum(samples.map(s => s.clients))), mayQuery() ? `on ${fmt.plural(samples.length, 'node')}` : scope),
   ];
 }
 
@@ -55,7 +55,7 @@ function nodeColumns() {
     {title: 'Version', value: n => stat('version')(n) ?? '–'},
     {title: 'Keys', value: stat('keyCount'), format: fmt.count, number: true},
     {title: 'Memory', value: stat('memory'), format: fmt.bytes, number: true},
-    {title: 'Ops/s', value: stat('ops'), format: fmt.count, number: true},
+    {title: 'Ops/s', value: n => latestSample(n)?.ops_per_sec, format: fmt.count, number: true},
     cluster && [
       {title: 'Lag', value: stat('lag'), format: fmt.bytes, number: true},
       {title: 'Votes', value: n => n.votes, number: true},
@@ -64,18 +64,39 @@ function nodeColumns() {
   ].flat().filter(Boolean);
 }
 
+// The most that a shard's acknowledged writes survive, in brief. The title has the words of sextant cluster status.
+const persistenceNames = {'aof-always': 'AOF, always synced', 'aof': 'AOF', 'snapshots': 'snapshots only', 'none': 'no files'};
+
+function guaranteeBadges({consistency, persistence, text}) {
+  if (text === 'unknown') return badge('plain', mayQuery() ? 'guarantee unknown' : 'guarantee needs a login');
+  return [
+    badge(consistency === 'strict' ? 'ok' : 'warn', consistency, text), ' ',
+    badge(persistence.startsWith('aof') ? 'ok' : 'warn', persistenceNames[persistence], text),
+  ];
+}
+
+// guaranteeLines has one line for all shards with the same guarantee.
+function guaranteeLines() {
+  const serving = model.shards.filter(s => s.guarantee), known = Map.groupBy(serving.filter(s => s.guarantee.text !== 'unknown'), s => s.guarantee.text);
+  const scope = shards => (shards.length === serving.length ? '' : ` of shard${shards.length > 1 ? 's' : ''} ${shards.map(s => s.number).join(', ')}`);
+  return [...known].map(([text, shards]) => h('p.guarantee', h('b', `Guarantee${scope(shards)}: `), `${text}.`));
+}
+
 function topology() {
   const columns = nodeColumns(), percent = slots => `${100 * slots / slotCount}%`;
   const ranges = ({slots}) => slots.slice(0, 4).map(([a, b]) => (a === b ? a : `${a}–${b}`)).join(', ') + (slots.length > 4 ? ', …' : '');
   return card('Topology', h('small', `as seen by ${model.overview.nodes.find(n => n.me).addr}`),
+    guaranteeLines(),
     h('div.slotbar', model.shards.map(s => s.slots.map(([first, last]) =>
       h('i', {title: `${s.name}: ${first}–${last}`, style: {left: percent(first), width: percent(last - first + 1), background: s.color}})))),
     tableOf(columns, model.shards.map(s => [
       h('tr', h('th', {colSpan: columns.length}, swatch(s.color), s.name,
-        h('small', s.size ? `${fmt.plural(s.size, 'slot')}: ${ranges(s)}` : 'no slots'))),
+        h('small', s.size ? `${fmt.plural(s.size, 'slot')}: ${ranges(s)}` : 'no slots'),
+        s.size > 0 && s.statusNumber !== s.number && h('small', `(now shard ${s.statusNumber} in sextant cluster status)`),
+        s.guarantee && h('span.aside', guaranteeBadges(s.guarantee)))),
       s.nodes.map(n => tableRow(columns, n)),
     ])),
-    failures(model.results.filter(r => !model.overview.nodes.some(n => n.id === r.id && !online(n)))));
+    failures(model.results.filter(r => !model.overview.nodes.some(n => n.id === r.id && !isUp(n)))));
 }
 
 function toleranceCard() {
@@ -106,15 +127,16 @@ export function overviewPage(signal) {
     return card(`Sentinel ${model.overview.nodes[0].addr}`, h('a', {href: 'metrics'}, 'Metrics'),
       h('p', 'A Sentinel holds no data. Open the console of a monitored node for charts and keys.'));
   }
-  const totals = h('div.tiles'), body = h('div'), graphs = charts(signal);
+  const totals = h('div.tiles'), moves = h('div'), body = h('div.topology'), graphs = charts(signal);
   const hint = notice('info', h('a', {href: '#login'}, h('b', 'Log in')), ' to see charts, statistics and keys.');
   watch(() => {
     hint.hidden = mayQuery();
     graphs.hidden = !mayQuery();
     patch(totals, tiles());
+    patch(moves, runningMigrationsCard());
     patch(body, !model.overview.cluster ? standalone() : h('div.split.aside',
-      h('div.stack', topology(), migrationsCard()),
+      topology(),
       h('div.stack', toleranceCard(), recentEvents())));
   }, signal);
-  return [totals, hint, graphs, body];
+  return [totals, moves, body, hint, graphs];
 }

@@ -100,7 +100,7 @@ function render() {
   shown.controller?.abort();
   shown = {key, controller: new AbortController()};
   fill($('nav'), available.map(p => p.title && h('a', {href: `#${p.id}`, ariaCurrent: p === page ? 'page' : null}, p.title)));
-  fill($('#account'), user ? [h('span.muted', user), h('button', {onclick: logOut}, 'Log out')] : h('a', {href: '#login'}, 'Log in'));
+  fill($('#account'), user ? [h('span.muted', {title: user}, user), h('button', {onclick: logOut}, 'Log out')] : h('a', {href: '#login'}, 'Log in'));
   fill($('main'), page.allowed() ? page.render(shown.controller.signal) : loginPage());
 }
 

@@ -2,7 +2,7 @@
 import {badge, card, clamped, depthSelect, fill, h, meter, notice, table} from './dom.js';
 import * as fmt from './format.js';
 import {liveFeed, timeColumn} from './live.js';
-import {labelOf, model} from './model.js';
+import {byAddr, labelOf, model, watch} from './model.js';
 
 function clientOf({part, from}) {
   if (part) return badge('plain', 'cross-shard part', 'This shard ran the command for a request across shards. Its client is unknown.');
@@ -24,6 +24,35 @@ const ranking = (title, counts, total) => table([
   {value: c => meter(c.calls / total)},
 ], counts ?? [], 'Nothing yet.');
 
+const presets = {All: () => true, Primaries: n => !n.replica && (Boolean(n.slots) || n.health === 'online'), None: () => false};
+
+// nodePicker follows the topology. A preset keeps applying until the user changes a box.
+function nodePicker(signal) {
+  const element = h('div.row.legend'), nodes = () => model.overview.nodes.filter(n => !n.witness).sort((a, b) => byAddr(a.addr, b.addr));
+  const chosen = () => nodes().filter(wanted).map(n => n.id);
+  let wanted = presets.All, shown;
+
+  function render() {
+    const state = JSON.stringify(nodes().map(n => [n.id, labelOf(n), n.replica, wanted(n)]));
+    if (state === shown) return;
+    shown = state;
+    element.hidden = nodes().length < 2;
+    fill(element,
+      nodes().map(n => h('label.row', h('input', {type: 'checkbox', value: n.id, checked: wanted(n)}), labelOf(n), n.replica && h('small', 'replica'))),
+      Object.entries(presets).map(([label, preset]) => h('button.link', {type: 'button', onclick() {
+        [wanted, shown] = [preset, null];
+        render();
+      }}, label)));
+  }
+
+  element.onchange = () => {
+    const ids = [...element.querySelectorAll(':checked')].map(box => box.value);
+    wanted = n => ids.includes(n.id);
+  };
+  watch(render, signal);
+  return {element, selection: () => ({nodes: chosen(), primaries: wanted === presets.Primaries})};
+}
+
 export function profilerPage(signal) {
   const commands = h('div'), prefixes = h('div.prefixes');
   function rank(batch) {
@@ -33,25 +62,18 @@ export function profilerPage(signal) {
   const feed = liveFeed(signal, columns, 'Start the profiler to see what the clients send.', rank);
   const input = (name, placeholder) => h('input.grow', {type: 'search', name, placeholder, ariaLabel: placeholder, maxLength: 256});
   const filters = [input('commands', 'Commands, such as GET SET'), input('match', 'Keys, such as user:*'), input('client', 'Client name or address')];
-  const depth = depthSelect(), nodes = model.overview.nodes.filter(n => !n.witness).sort((a, b) => a.addr.localeCompare(b.addr, 'en', {numeric: true}));
-  const boxes = nodes.map(n => h('input', {type: 'checkbox', value: n.id, checked: true}));
-  const choose = wanted => () => boxes.forEach((box, i) => { box.checked = wanted(nodes[i]); });
+  const depth = depthSelect(), picker = nodePicker(signal);
   const partsHidden = h('small', {hidden: true}, 'The client filter hides the parts of writes across shards, because their client is unknown.');
   const onsubmit = event => {
     event.preventDefault();
     partsHidden.hidden = !model.overview.cluster || !event.target.elements.client.value.trim();
-    feed.start('profile', {
-      ...Object.fromEntries(filters.map(f => [f.name, f.value.trim()])), depth: +depth.value, nodes: boxes.filter(b => b.checked).map(b => b.value),
-    });
+    feed.start('profile', {...Object.fromEntries(filters.map(f => [f.name, f.value.trim()])), depth: +depth.value, ...picker.selection()});
   };
   rank(null);
   return [
     card('Profiler', feed.status,
       notice('warn', 'Profiling slows the selected nodes, whatever the filter, and large values can make a full node evict keys. It stops by itself after a minute.'),
-      h('form.stack', {onsubmit}, h('div.row', filters, depth, h('button.primary', 'Start'), feed.stop),
-        h('div.row.legend', {hidden: nodes.length < 2}, nodes.map((n, i) => h('label.row', boxes[i], labelOf(n), n.replica && h('small', 'replica'))),
-          Object.entries({All: () => true, Primaries: n => !n.replica, None: () => false}).map(([label, wanted]) =>
-            h('button.link', {type: 'button', onclick: choose(wanted)}, label))))),
+      h('form.stack', {onsubmit}, h('div.row', filters, depth, h('button.primary', 'Start'), feed.stop), picker.element)),
     h('div.split.third', card('Commands', h('small', 'newest first'), partsHidden, feed.content),
       h('div.stack', card('Most frequent key prefixes', null, prefixes), card('Most frequent commands', null, commands))),
   ];

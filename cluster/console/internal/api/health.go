@@ -90,7 +90,7 @@ func (s *server) memberReports(r *http.Request) []memberReport {
 				others = append(others, m)
 			}
 		}
-		reports := gather(ctx, s, user, others, readReport)
+		reports := gather(polling(ctx), s, user, others, readReport)
 		for _, report := range reports {
 			if report.Data != nil || report.Unreachable {
 				return reports, max(reportAge, time.Duration(len(others))*reportAgePerNode)
@@ -149,13 +149,24 @@ func (s *server) assess(v *topology.View, reports []memberReport, loggedIn bool)
 	for _, r := range reports {
 		byID[r.ID] = r
 	}
+	unlinked := map[string]bool{}
+	for i := range v.Nodes {
+		unlinked[v.Nodes[i].ID.String()] = !v.Nodes[i].Linked
+	}
+	// As in sextant cluster status, a member that does not answer counts as down before the cluster suspects it.
 	for i := range c.Members {
 		switch m, r := &c.Members[i], byID[c.Members[i].ID]; {
 		case m.Failed || m.Unreachable != "":
+		case unlinked[m.ID]:
+			m.Unreachable = "its connection on the cluster bus is closed"
 		case r.Data != nil && (*r.Data).Replica == m.Replica: // a report from before a failover would contradict the view
 			m.Report = visibleReport(*r.Data, loggedIn)
-		case r.Unreachable && r.Error != errUnreachable.Error(): // the view is more recent than that error
+		case r.Error == errNoTLS.Error(): // this says nothing about the member
 			c.Observed = append(c.Observed, health.NodeUnreachable.Findingf(m.ID, "%s does not answer the console: %s", m.Addr, r.Error))
+		case r.Unreachable && r.Error != errUnreachable.Error(): // the view is more recent than that error
+			m.Unreachable = r.Error
+			c.Observed = append(c.Observed, health.ObserverLimited.Findingf(m.ID,
+				"%s counts as down, but is still connected to the cluster bus; if this persists, check access to its client port from the console's node", m.Addr))
 		}
 	}
 	return health.Assess(c)

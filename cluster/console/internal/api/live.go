@@ -57,14 +57,22 @@ func (s *server) readFeed(_ context.Context, user credentials, in feedRequest) (
 // dialLive returns a live.Source.Dial for the first member that matches at the time of each call.
 func (s *server) dialLive(user credentials, limiter *connLimiter, matches func(member) bool) func(context.Context) (net.Conn, string, error) {
 	return func(ctx context.Context) (net.Conn, string, error) {
-		for _, m := range s.members() {
-			if matches(m) {
-				conn, err := s.dialMember(ctx, user, limiter, m)
-				return conn, m.Addr, err
-			}
+		m, err := s.firstMember(matches)
+		if err != nil {
+			return nil, "", err
 		}
-		return nil, "", errors.New("no node serves it")
+		conn, err := s.dialMember(ctx, user, limiter, m)
+		return conn, m.Addr, err
 	}
+}
+
+func (s *server) firstMember(matches func(member) bool) (member, error) {
+	for _, m := range s.members() {
+		if matches(m) {
+			return m, nil
+		}
+	}
+	return member{}, errors.New("no node serves it")
 }
 
 func (s *server) dialMember(ctx context.Context, user credentials, limiter *connLimiter, m member) (net.Conn, error) {
@@ -86,7 +94,7 @@ func (s *server) dialMember(ctx context.Context, user credentials, limiter *conn
 		release()
 		return nil, errLiveConns
 	}
-	_, socket, err := s.connect(ctx, target, user)
+	_, socket, err := s.connect(polling(ctx), target, user)
 	if err != nil {
 		release()
 		return nil, err

@@ -33,6 +33,11 @@ type member struct {
 	node *topology.Node // nil in standalone mode
 }
 
+// isLedBy reports whether other is now the primary of the shard that m led.
+func (m member) isLedBy(other member) bool {
+	return other.Shard == m.Shard && !other.Replica && (len(other.Slots) > 0 || len(m.Slots) == 0 && other.ID == m.ID)
+}
+
 var healthNames = [...]string{topology.Online: "online", topology.Suspect: "suspect", topology.Failed: "failed"}
 
 func nodeAddr(n *topology.Node, preferTLS bool) string {
@@ -98,6 +103,14 @@ type overviewReply struct {
 	Types     []string            `json:"types"` // the data types
 	Writes    bool                `json:"writes"`
 	Editors   map[string]editForm `json:"editors"` // by type
+
+	Guarantees []guarantee `json:"guarantees,omitempty"` // by shard number
+}
+
+// guarantee adds the words of sextant cluster status.
+type guarantee struct {
+	health.Guarantee
+	Text string `json:"text"`
 }
 
 // overview does not depend on another node, so it responds during any failure.
@@ -118,6 +131,9 @@ func (s *server) overview(r *http.Request, _ none) (overviewReply, error) {
 	o.Status, o.Findings, o.Archive, o.Standby = string(verdict.State), verdict.Findings, verdict.Archive, verdict.Standby
 	if verdict.State != health.StateHealthy {
 		o.Reason = verdict.Findings[0].Summary
+	}
+	for _, g := range verdict.Guarantees {
+		o.Guarantees = append(o.Guarantees, guarantee{g, g.String()})
 	}
 	for i := range o.Nodes {
 		m := verdict.Members[o.Nodes[i].ID]

@@ -3,7 +3,9 @@ package api
 import (
 	"bytes"
 	"context"
+	"errors"
 	"math"
+	"net"
 	"net/http"
 	"regexp"
 	"slices"
@@ -35,6 +37,8 @@ type profileRequest struct {
 	Match    string   `json:"match"`    // a pattern for keys
 	Client   string   `json:"client"`   // a name, or a part of an address
 	Depth    int      `json:"depth"`    // the segments of a key that form its prefix
+
+	Primaries bool `json:"primaries"` // each node stands for the primary of its shard, also after a failover
 }
 
 // profiler filters and counts the lines of MONITOR. It is immutable.
@@ -59,14 +63,39 @@ func (s *server) planProfile(ctx context.Context, user credentials, in profileRe
 	}
 	free := gather(ctx, s, user, members, freeMemory)
 	for i, m := range members {
-		dial := s.dialLive(user, &s.limiter, func(other member) bool { return other.ID == m.ID })
-		sources = append(sources, live.Source{
-			Name: "Node " + m.Addr, Dial: dial, Command: []string{"MONITOR"},
-			Handle: func(feed *live.Feed, _ string, parts []live.Part) { p.handle(feed, m, parts) },
-			Full:   free[i].Data == nil || *free[i].Data < roomForMonitor,
-		})
+		source := p.source(user, m)
+		source.Full = free[i].Data == nil || *free[i].Data < roomForMonitor
+		sources = append(sources, source)
 	}
 	return sources, nil
+}
+
+// source follows a node or, with Primaries, whichever node is the primary of its shard.
+func (p *profiler) source(user credentials, m member) live.Source {
+	current := m // owned by the source's goroutine
+	matches := func(other member) bool { return other.ID == m.ID }
+	source := live.Source{
+		Name: "Node " + m.Addr, Command: []string{"MONITOR"},
+		Handle: func(feed *live.Feed, _ string, parts []live.Part) { p.handle(feed, current, parts) },
+		Dial: func(ctx context.Context) (_ net.Conn, _ string, err error) {
+			current, err = p.s.firstMember(matches)
+			if err != nil {
+				return nil, "", err
+			}
+			conn, err := p.s.dialMember(ctx, user, &p.s.limiter, current)
+			return conn, current.Addr, err
+		},
+	}
+	if p.Primaries && m.node != nil {
+		source.Name, matches = "The shard of "+m.Addr, m.isLedBy
+		source.Check = func() error {
+			if !p.s.isClusterPrimary(current) {
+				return errors.New("its primary has changed")
+			}
+			return nil
+		}
+	}
+	return source
 }
 
 // freeMemory returns the distance to maxmemory.
@@ -135,11 +164,9 @@ func (p *profiler) handle(feed *live.Feed, m member, parts []live.Part) {
 		slices.Sort(prefixes)
 		feed.Count(name, slices.Compact(prefixes))
 	}
-	feed.Add(func() live.Line {
-		// A call with omitted arguments has more others than fit on the line.
-		text := joinWords(len(call.Args)+call.Omitted, func(i int) string { return abbreviatePart(call.Args[i]) })
-		return live.Line{At: call.Ms, Node: m.Addr, From: call.Client, Kind: call.DB, Text: text, Part: isPart, Unchecked: unmatched}
-	})
+	// A call with omitted arguments has more others than fit on the line.
+	text := joinWords(len(call.Args)+call.Omitted, func(i int) string { return abbreviatePart(call.Args[i]) })
+	feed.Add(live.Line{At: call.Ms, Node: m.Addr, From: call.Client, Kind: call.DB, Text: text, Part: isPart, Unchecked: unmatched})
 }
 
 // keysOf takes the first argument for the key of a call that the command table does not accept.

@@ -55,9 +55,7 @@ func (s *server) planSubscription(_ context.Context, user credentials, in subscr
 		name = "__*" // the cluster need not send every message to every primary
 	}
 	for _, p := range s.primaries() {
-		events := source("The event feed of the shard of "+p.Addr, name, &s.events, func(m member) bool {
-			return m.Shard == p.Shard && !m.Replica && (len(m.Slots) > 0 || len(p.Slots) == 0 && m.ID == p.ID)
-		})
+		events := source("The event feed of the shard of "+p.Addr, name, &s.events, p.isLedBy)
 		events.Handle = addMessagesIf(true)
 		sources = append(sources, events)
 	}
@@ -87,14 +85,12 @@ func addMessage(feed *live.Feed, node string, parts []live.Part) {
 	if len(parts) < 3 {
 		return
 	}
-	feed.Add(func() live.Line {
-		channel, message := parts[len(parts)-2], parts[len(parts)-1]
-		line := live.Line{At: time.Now().UnixMilli(), Node: node, From: abbreviatePart(channel), Text: abbreviatePart(message)}
-		if string(parts[0].Data) == "smessage" {
-			line.Kind = "shard"
-		}
-		return line
-	})
+	channel, message := parts[len(parts)-2], parts[len(parts)-1]
+	line := live.Line{At: time.Now().UnixMilli(), Node: node, From: abbreviatePart(channel), Text: abbreviatePart(message)}
+	if string(parts[0].Data) == "smessage" {
+		line.Kind = "shard"
+	}
+	feed.Add(line)
 }
 
 type publishRequest struct {

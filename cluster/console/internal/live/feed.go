@@ -69,15 +69,15 @@ type Feed struct {
 	commands, prefixes tally
 }
 
-// Add keeps the line that render returns, or counts it as dropped.
-func (f *Feed) Add(render func() Line) {
+// Add keeps a line. If the page has fallen behind, it drops the oldest one.
+func (f *Feed) Add(line Line) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(f.batch.Lines) == maxLines {
 		f.batch.Dropped++
-	} else {
-		f.batch.Lines = append(f.batch.Lines, render())
+		f.batch.Lines = f.batch.Lines[1:]
 	}
+	f.batch.Lines = append(f.batch.Lines, line)
 }
 
 // Count counts a command of a profiler, and the prefixes of its keys.

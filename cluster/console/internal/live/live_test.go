@@ -55,7 +55,7 @@ func start(t *testing.T, limit time.Duration, answers, full bool) (*Feed, <-chan
 		nodes <- n
 		return near, "node", nil
 	}
-	handle := func(f *Feed, _ string, parts []Part) { f.Add(func() Line { return Line{Text: string(parts[0].Data)} }) }
+	handle := func(f *Feed, _ string, parts []Part) { f.Add(Line{Text: string(parts[0].Data)}) }
 	var feeds Feeds
 	id, err := feeds.Start("ada", []Source{{Name: "It", Dial: dial, Command: []string{"MONITOR"}, Handle: handle, Full: full}}, limit)
 	require.NoError(t, err)
@@ -69,10 +69,11 @@ func TestASlowPageLosesLinesAndThenItsFeed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, nodes := start(t, 0, true, false)
 		n := <-nodes
-		n.send("+OK\r\n" + strings.Repeat("+line\r\n", maxLines+7))
+		n.send("+OK\r\n" + strings.Repeat("+line\r\n", maxLines+6) + "+newest\r\n")
 		time.Sleep(idleTimeout - 1)
 		b := f.Read()
 		require.Equal(t, []int{maxLines, 7}, []int{len(b.Lines), int(b.Dropped)})
+		require.Equal(t, "newest", b.Lines[maxLines-1].Text)
 		time.Sleep(idleTimeout - 1)
 		require.False(t, n.isClosed())
 		time.Sleep(time.Nanosecond)

@@ -46,6 +46,9 @@ type Source struct {
 	Full bool
 	// Handle receives each line of MONITOR as the input of ParseCall, and each message as the parts of its array. A long part is cut.
 	Handle func(f *Feed, node string, parts []Part)
+	// Check, if not nil, runs a few times a second. Its error closes the connection, and Dial then chooses a node again.
+	// Dial, Handle and Check run on one goroutine.
+	Check func() error
 }
 
 // follow reads from a source until the feed ends, and reconnects after a failure.
@@ -116,6 +119,11 @@ func (f *Feed) read(s Source, connected func()) error {
 			connected()
 		case kind == "PONG" || kind == "pong":
 			watch.answers.Add(1)
+			if s.Check != nil {
+				if err := s.Check(); err != nil {
+					return err
+				}
+			}
 		case kind == "sunsubscribe":
 			return errMoved
 		default:
