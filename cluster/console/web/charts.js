@@ -75,16 +75,15 @@ export function charts(signal) {
   const legend = h('div.row.legend');
   watch(() => fill(legend, model.shards.map(s => h('small', swatch(s.color), s.name))), signal);
   return h('div.stack.viewer',
-    h('div.row.spread', h('small', 'The nodes keep an hour of history. This page collects latency and lag while it is open.'),
-      tabs(Object.keys(ranges), range, name => { range = name; })),
-    legend,
+    h('div.row.spread', legend, tabs(Object.keys(ranges), range, name => { range = name; })),
     h('div.charts',
-      chart('Operations per second', fromNodes, 'ops', fmt.compact, signal),
+      chart('Operations/s', fromNodes, 'ops', fmt.compact, signal),
       chart('Hit ratio', fromNodes, 'hitRatio', fmt.percent, signal, 100),
-      chart('CPU, in % of one core', fromNodes, 'cpu', fmt.percent, signal),
-      chart('Command latency, p99', fromPage, 'latency', fmt.micros, signal),
+      chart('CPU, % of a core', fromNodes, 'cpu', fmt.percent, signal),
+      chart('Latency, p99', fromPage, 'latency', fmt.micros, signal),
       chart('Memory', fromNodes, 'memory', fmt.bytes, signal),
-      chart('Evictions per second', fromNodes, 'evictions', fmt.compact, signal),
+      chart('Evictions/s', fromNodes, 'evictions', fmt.compact, signal),
       chart('Clients', fromNodes, 'clients', fmt.compact, signal),
-      chart('Replication lag', fromPage, 'lag', fmt.bytes, signal)));
+      chart('Replication lag', fromPage, 'lag', fmt.bytes, signal)),
+    h('small', 'The nodes keep an hour of history. This page collects latency and lag while it is open.'));
 }

@@ -104,8 +104,8 @@ function toleranceCard() {
   const line = (domain, verdicts) => {
     const fatal = verdicts.filter(v => !v.ok);
     return h('div',
-      h('div.row.spread', `Survives the loss of any ${domain}`,
-        !verdicts.length ? badge('plain', `no ${domain}s`) : fatal.length ? badge('warn', 'no') : badge('ok', 'yes')),
+      h('div.row.spread.unbroken', `Survives the loss of any ${domain}`,
+        !verdicts.length ? badge('plain', 'none') : fatal.length ? badge('warn', 'no') : badge('ok', 'yes')),
       fatal.slice(0, shown).map(v => h('p.muted', v.reason.split(' ').includes(v.name) ? fmt.sentence(v.reason) : [h('b', v.name), ` · ${v.reason}`])),
       fatal.length > shown && h('p.muted', `Also: ${fatal.slice(shown).map(v => v.name).join(', ')}.`));
   };

@@ -39,10 +39,10 @@ function nodePicker(signal) {
     element.hidden = nodes().length < 2;
     fill(element,
       nodes().map(n => h('label.row', h('input', {type: 'checkbox', value: n.id, checked: wanted(n)}), labelOf(n), n.replica && h('small', 'replica'))),
-      Object.entries(presets).map(([label, preset]) => h('button.link', {type: 'button', onclick() {
+      h('span.row.legend', Object.entries(presets).map(([label, preset]) => h('button.link', {type: 'button', onclick() {
         [wanted, shown] = [preset, null];
         render();
-      }}, label)));
+      }}, label))));
   }
 
   element.onchange = () => {

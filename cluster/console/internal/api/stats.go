@@ -82,7 +82,7 @@ func mergeHistograms(reply resp.Value) map[int64]int64 {
 	calls := map[int64]int64{}
 	for i := 0; i+1 < len(reply.Elems); i += 2 {
 		switch name, _, _ := strings.Cut(reply.Elems[i].Text(), "|"); name {
-		case "auth", "hello", "info", "latency", "cluster", "client", "slowlog", "hotkeys", "replconf", "psync", "ping":
+		case "auth", "hello", "info", "latency", "cluster", "client", "slowlog", "hotkeys", "pubsub", "replconf", "psync", "ping":
 			continue
 		}
 		buckets, below := field(reply.Elems[i+1], "histogram_usec").Elems, int64(0)
