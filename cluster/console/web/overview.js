@@ -105,7 +105,7 @@ function toleranceCard() {
     const fatal = verdicts.filter(v => !v.ok);
     return h('div',
       h('div.row.spread.unbroken', `Survives the loss of any ${domain}`,
-        !verdicts.length ? badge('plain', 'none') : fatal.length ? badge('warn', 'no') : badge('ok', 'yes')),
+        !verdicts.length ? badge('plain', 'unknown', `No node reports a ${domain}.`) : fatal.length ? badge('warn', 'no') : badge('ok', 'yes')),
       fatal.slice(0, shown).map(v => h('p.muted', v.reason.split(' ').includes(v.name) ? fmt.sentence(v.reason) : [h('b', v.name), ` · ${v.reason}`])),
       fatal.length > shown && h('p.muted', `Also: ${fatal.slice(shown).map(v => v.name).join(', ')}.`));
   };
