@@ -82,7 +82,7 @@ func (s *server) memberReports(r *http.Request) []memberReport {
 		return nil
 	}
 	return s.reports.get(user.User, func() ([]memberReport, time.Duration) {
-		ctx, cancel := context.WithTimeout(context.Background(), pollTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), queryTimeout) // a member that misses it counts as down
 		defer cancel()
 		var others []member
 		for _, m := range s.members() {
