@@ -2,25 +2,35 @@
 import {call, rowsOf} from './api.js';
 import {attempt, card, empty, failures, fill, h, tableOf, tableRow} from './dom.js';
 import * as fmt from './format.js';
+import {sum} from './model.js';
+import {recall, remember} from './state.js';
 
 const maxRows = 500;
 
-// listPage is a table that the user can sort, filter and refresh. detail returns a panel for a row, which opens below that row.
-function listPage({title, route, pick, total, columns, sortBy, whenEmpty, detail}, signal) {
+function shownText(column, row) {
+  const content = column.format ? column.format(column.value(row)) : column.value(row);
+  return content.textContent ?? content;
+}
+
+// listPage is a table that the user can sort, filter and refresh. collect turns the nodes' results into rows, and total counts
+// those that the nodes have omitted too. detail returns a panel for a row, which opens below that row.
+function listPage({title, route, collect, total, columns, sortBy, whenEmpty, detail}, signal) {
   const body = h('div.stack', empty('Loading…')), summary = h('small');
-  const filter = h('input', {type: 'search', placeholder: 'Filter', ariaLabel: 'Filter', oninput: render});
-  let results = [], order = columns.find(c => c.title === sortBy), direction = -1, opened;
-  const isOpen = row => opened && opened.key === row.key && opened.node === row.node;
+  const saved = {text: '', sortBy, direction: -1, ...recall(route)};
+  const filter = h('input', {type: 'search', placeholder: 'Filter', ariaLabel: 'Filter', value: saved.text, oninput: render});
+  let results = [], all = [], order = columns.find(c => c.title === saved.sortBy), {direction} = saved, opened;
+  const isOpen = row => opened && opened.key === row.key;
 
   function toggle(row) {
-    opened = isOpen(row) ? null : {key: row.key, node: row.node, panel: h('tr.detail', h('td', {colSpan: columns.length}, detail(row)))};
+    opened = isOpen(row) ? null : {key: row.key, panel: h('tr.detail', h('td', {colSpan: columns.length}, detail(row)))};
     render();
     opened?.panel.querySelector('input')?.focus();
   }
 
   function render() {
-    const rows = rowsOf(results, pick)
-      .filter(row => Object.values({...row, key: ''}).join(' ').toLowerCase().includes(filter.value.toLowerCase()))
+    remember(route, {text: filter.value, sortBy: order.title, direction});
+    const wanted = filter.value.trim().toLowerCase(), rows = all
+      .filter(row => !wanted || columns.map(c => shownText(c, row)).join(' ').toLowerCase().includes(wanted))
       .sort((a, b) => direction * ((order.value(a) > order.value(b)) - (order.value(a) < order.value(b))))
       .slice(0, maxRows);
     const sortable = columns.map(c => {
@@ -31,13 +41,14 @@ function listPage({title, route, pick, total, columns, sortBy, whenEmpty, detail
       const format = c.opens ? (value, row) => h('button.link', {ariaExpanded: Boolean(isOpen(row)), onclick: () => toggle(row)}, c.format(value)) : c.format;
       return {...c, format, title: h('button.link', {onclick}, c.title, c === order && (direction < 0 ? ' ↓' : ' ↑'))};
     });
-    fill(summary, `${fmt.count(rows.length)} of ${fmt.count(results.reduce((n, r) => n + (r.data ? total(r.data) : 0), 0))}`);
+    fill(summary, `${fmt.count(rows.length)} of ${fmt.count(total?.(results) ?? all.length)}`);
     fill(body, failures(results), results.some(r => r.data) && (!rows.length ? empty(filter.value ? 'Nothing matches the filter.' : whenEmpty)
       : tableOf(sortable, rows.map(row => [tableRow(sortable, row), isOpen(row) && opened.panel]))));
   }
 
   const load = () => attempt(body, async () => {
     results = await call(route, {}, signal);
+    all = collect(results);
     render();
   });
   load();
@@ -47,7 +58,7 @@ function listPage({title, route, pick, total, columns, sortBy, whenEmpty, detail
 const code = text => h('code', text);
 
 export const slowlogPage = signal => listPage({
-  title: 'Slow commands', route: 'slowlog', pick: data => data, total: data => data.length, sortBy: 'Duration',
+  title: 'Slow commands', route: 'slowlog', collect: results => rowsOf(results, data => data), sortBy: 'Duration',
   whenEmpty: 'No command has exceeded slowlog-log-slower-than.',
   columns: [
     {title: 'Time', value: r => r.at, format: fmt.dateTime},
@@ -59,7 +70,8 @@ export const slowlogPage = signal => listPage({
 }, signal);
 
 export const clientsPage = signal => listPage({
-  title: 'Clients', route: 'clients', pick: data => data.clients, total: data => data.total, sortBy: 'Memory',
+  title: 'Clients', route: 'clients', sortBy: 'Memory',
+  collect: results => rowsOf(results, data => data.clients), total: results => sum(results.map(r => r.data?.total)),
   whenEmpty: 'No client is connected.',
   columns: [
     {title: 'Address', value: r => r.addr},
@@ -75,13 +87,19 @@ export const clientsPage = signal => listPage({
   ],
 }, signal);
 
+// indexTotals combines the primaries' parts of each index.
+const indexTotals = results => [...Map.groupBy(rowsOf(results, data => data), part => part.key).values()].map(parts => ({
+  ...parts[0], documents: sum(parts.map(p => p.documents)), bytes: sum(parts.map(p => p.bytes)), failures: sum(parts.map(p => p.failures)),
+  percent: Math.min(...parts.map(p => p.percent)), shards: `${parts.length} of ${results.length}`,
+}));
+
 export const indexList = (signal, detail) => listPage({
   detail,
-  title: 'Search indexes', route: 'indexes', pick: data => data, total: data => data.length, sortBy: 'Memory',
+  title: 'Search indexes', route: 'indexes', collect: indexTotals, sortBy: 'Memory',
   whenEmpty: 'There is no search index that this user may read.',
   columns: [
     {title: 'Index', value: r => r.name, format: code, opens: true},
-    {title: 'Node', value: r => r.node},
+    {title: 'Shards', value: r => r.shards, number: true},
     {title: 'Documents', value: r => r.documents, format: fmt.count, number: true},
     {title: 'Memory', value: r => r.bytes, format: fmt.bytes, number: true},
     {title: 'Built', value: r => r.percent, format: fmt.percent, number: true},

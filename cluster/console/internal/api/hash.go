@@ -28,6 +28,8 @@ func scanElements(c *conn, command, key, cursor string, options ...string) (item
 	return elem(reply, 1).Texts(), next, err
 }
 
+func notLoaded(size int64) string { return fmt.Sprintf("… (%d bytes, not loaded)", size) }
+
 // previewFields returns a row with the name and the abbreviated value of each field. No command reads a part of a value, and a large
 // reply evicts keys from a full node. So it loads values longer than a cell only up to budget bytes in total, and then gives their size.
 func previewFields(c *conn, key string, names []string, budget int64) ([][]string, error) {
@@ -45,7 +47,7 @@ func previewFields(c *conn, key string, names []string, budget int64) ([][]strin
 		if err := size.Err(); err != nil {
 			return nil, err
 		}
-		row := []string{abbreviate([]byte(names[i])), fmt.Sprintf("… (%d bytes, not loaded)", size.Int)}
+		row := []string{abbreviate([]byte(names[i])), notLoaded(size.Int)}
 		rows = append(rows, row)
 		if size.Int <= max(budget, maxTextBytes) {
 			budget -= size.Int

@@ -11,8 +11,9 @@ type indexPart struct {
 	Percent   int64 `json:"percent"`
 }
 
+// indexes asks only the primaries, because a replica repeats the part of its primary.
 func (s *server) indexes(ctx context.Context, user credentials, _ none) ([]nodeResult[[]indexPart], error) {
-	return gather(ctx, s, user, s.members(), func(c *conn, _ member) ([]indexPart, error) {
+	return gather(ctx, s, user, s.primaries(), func(c *conn, _ member) ([]indexPart, error) {
 		reply, err := c.do("FT._STATUS")
 		parts := []indexPart{}
 		for _, e := range reply.Elems {

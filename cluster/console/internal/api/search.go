@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -12,10 +13,11 @@ import (
 )
 
 const (
-	searchPageSize  = 20
-	searchTimeoutMs = 3000 // less than queryTimeout, so that the nodes stop first
-	maxResultFields = 12
-	hitPreviewBytes = 16 << 10 // see previewFields
+	searchPageSize   = 20
+	searchTimeoutMs  = 3000 // less than queryTimeout, so that the nodes stop first
+	maxResultFields  = 12   // unless more are indexed
+	maxIndexedFields = 100
+	hitPreviewBytes  = 16 << 10 // see previewFields
 )
 
 type searchRequest struct {
@@ -23,6 +25,16 @@ type searchRequest struct {
 	Query   string `json:"query"`
 	Dialect int64  `json:"dialect"` // 0 for the server's default
 	Offset  int64  `json:"offset"`
+	// Indexed has the Identifier of each field that the results must show.
+	Indexed [][]byte `json:"indexed"`
+}
+
+// indexed returns at most maxIndexedFields names.
+func (in searchRequest) indexed() (names []string) {
+	for _, name := range in.Indexed[:min(len(in.Indexed), maxIndexedFields)] {
+		names = append(names, string(name))
+	}
+	return names
 }
 
 type indexField struct {
@@ -30,6 +42,8 @@ type indexField struct {
 	Source  string `json:"source"` // the hash field or the JSONPath
 	Type    string `json:"type"`
 	Options string `json:"options"`
+
+	Identifier []byte `json:"identifier"` // the bytes of Source
 }
 
 type indexDetails struct {
@@ -67,7 +81,7 @@ func (s *server) index(ctx context.Context, user credentials, in searchRequest) 
 		for i := range options {
 			options[i].Str = []byte(options[i].Text())
 		}
-		d.Fields = append(d.Fields, indexField{abbreviate(elem(a, 3).Str), abbreviate(elem(a, 1).Str), elem(a, 5).Text(), words(options)})
+		d.Fields = append(d.Fields, indexField{abbreviate(elem(a, 3).Str), abbreviate(elem(a, 1).Str), elem(a, 5).Text(), words(options), elem(a, 1).Str})
 	}
 	return d, err
 }
@@ -94,7 +108,7 @@ func (s *server) search(ctx context.Context, user credentials, in searchRequest)
 	for i := range page.Hits {
 		wg.Go(func() {
 			hit := &page.Hits[i]
-			_, _, err := visitOwner(ctx, s, user, 0, hit.Key, func(c *conn) (none, error) { return none{}, hit.loadFields(c) })
+			_, _, err := visitOwner(ctx, s, user, 0, hit.Key, func(c *conn) (none, error) { return none{}, hit.loadFields(c, in.indexed()) })
 			if errorCode(err) == "NOPERM" {
 				refused.Store(true)
 			} else if err != nil {
@@ -123,7 +137,7 @@ func (s *server) queryIndex(ctx context.Context, user credentials, in searchRequ
 	for i := 1; i < len(reply.Elems); i += elemsPerHit {
 		hit := searchHit{keyName: nameOf(reply.Elems[i].Str)}
 		if withContent {
-			hit.setFields(elem(reply, i+1).Texts())
+			hit.setFields(elem(reply, i+1).Texts(), in.indexed())
 		}
 		page.Hits = append(page.Hits, hit)
 	}
@@ -133,33 +147,112 @@ func (s *server) queryIndex(ctx context.Context, user credentials, in searchRequ
 	return page, err
 }
 
-// setFields keeps the first pairs of a name and a value.
-func (hit *searchHit) setFields(items []string) {
-	shown := min(len(items), 2*maxResultFields)
-	hit.Fields, hit.More = cells(items[:shown], 2), len(items) > shown
+// setFields takes pairs of a name and a value. It keeps the indexed fields, and fills up with the first of the others.
+func (hit *searchHit) setFields(items, indexed []string) {
+	var names []string
+	values := map[string]string{}
+	for i := 0; i+1 < len(items); i += 2 {
+		names, values[items[i]] = append(names, items[i]), items[i+1]
+	}
+	names, hit.More = chooseFields(names, indexed)
+	for _, name := range names {
+		hit.Fields = append(hit.Fields, []string{abbreviate([]byte(name)), abbreviate([]byte(values[name]))})
+	}
 }
 
-// loadFields reads the first fields of a hash, or the first members of a JSON document, which the node abbreviates.
-func (hit *searchHit) loadFields(c *conn) error {
+// chooseFields returns the indexed names among names, followed by others up to maxResultFields in all.
+func chooseFields(names, indexed []string) (chosen []string, more bool) {
+	for _, name := range indexed {
+		if slices.Contains(names, name) && !slices.Contains(chosen, name) {
+			chosen = append(chosen, name)
+		}
+	}
+	for _, name := range names {
+		switch {
+		case slices.Contains(chosen, name):
+		case len(chosen) >= maxResultFields:
+			return chosen, true
+		default:
+			chosen = append(chosen, name)
+		}
+	}
+	return chosen, false
+}
+
+// loadFields reads the indexed fields of a document, and the first of its others.
+func (hit *searchHit) loadFields(c *conn, indexed []string) error {
 	c.keepEvictionOrder()
-	key := string(hit.Key)
-	kind, err := c.do("TYPE", key)
+	kind, err := c.do("TYPE", string(hit.Key))
 	switch {
 	case err != nil:
 		return err
 	case kind.Text() == "none":
 		return errNoKey
 	case kind.Text() == jsonType:
-		items, err := c.do("JSON.DEBUG", "ITEMS", key, "0", decimal(maxResultFields))
-		hit.setFields(items.Texts())
-		return err
+		return hit.loadPaths(c, indexed)
 	}
+	return hit.loadHashFields(c, indexed)
+}
+
+func (hit *searchHit) loadHashFields(c *conn, indexed []string) error {
+	key := string(hit.Key)
 	names, next, err := scanFields(c, key, "", pageSize)
 	if err != nil {
 		return err
 	}
 	slices.Sort(names) // so that similar documents show the same fields
-	hit.More = next != "" || len(names) > maxResultFields
-	hit.Fields, err = previewFields(c, key, names[:min(len(names), maxResultFields)], hitPreviewBytes)
+	if next != "" {
+		for _, name := range indexed { // the scan may not have reached it
+			exists, err := c.do("HEXISTS", key, name)
+			if err != nil {
+				return err
+			}
+			if exists.Int == 1 {
+				names = append(names, name)
+			}
+		}
+	}
+	names, more := chooseFields(names, indexed)
+	hit.More = more || next != ""
+	hit.Fields, err = previewFields(c, key, names, hitPreviewBytes)
 	return err
+}
+
+// loadPaths reads the first members of a JSON document, which the node abbreviates, and the indexed paths that are not among them.
+// It loads long values of the latter only up to hitPreviewBytes in total.
+func (hit *searchHit) loadPaths(c *conn, indexed []string) error {
+	key, budget := string(hit.Key), int64(hitPreviewBytes)
+	members, err := c.do("JSON.DEBUG", "ITEMS", key, "0", decimal(maxResultFields))
+	if err != nil {
+		return err
+	}
+	items := members.Texts()
+	for _, path := range indexed {
+		bracketed := `$["` + strings.TrimPrefix(path, "$.") + `"]`                         // as the node writes a member's path
+		if at := max(slices.Index(items, path), slices.Index(items, bracketed)); at >= 0 { // no JSON value looks like a path
+			items[at] = path
+			continue
+		}
+		matches, err := c.do("JSON.DEBUG", "MEMORY", key, path)
+		if err != nil {
+			return err
+		}
+		size := int64(0)
+		for _, match := range matches.Elems {
+			size += match.Int
+		}
+		switch {
+		case len(matches.Elems) == 0:
+		case size > max(budget, maxTextBytes):
+			items = append(items, path, notLoaded(size))
+		default:
+			values, err := c.do("JSON.GET", key, path)
+			if err != nil {
+				return err
+			}
+			items, budget = append(items, path, string(onlyMatch(values.Str))), budget-size
+		}
+	}
+	hit.setFields(items, indexed)
+	return nil
 }
