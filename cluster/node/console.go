@@ -33,7 +33,7 @@ func (s *sentinelNode) openConsole(v *config.Values) (err error) {
 }
 
 func (f *front) serveHTTP(v *config.Values, from console.Sources) (*console.Console, error) {
-	from.Backend = console.Backend{Settings: f.consoleSettings, Users: f.acl, Describe: f.describeCall, Health: f.healthReport}
+	from.Backend = console.Backend{Settings: f.consoleSettings, Users: f.acl, Describe: f.describeCall, Permission: f.callPermission, Health: f.healthReport}
 	if f.audit != nil {
 		from.Backend.Audit = f.audit
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/sextantdb/sextant/cluster/membership/peers"
 	"github.com/sextantdb/sextant/cluster/node/internal/config"
 	"github.com/sextantdb/sextant/cluster/node/internal/host"
+	"github.com/sextantdb/sextant/resp/acl"
 	"github.com/sextantdb/sextant/resp/command"
 )
 
@@ -53,6 +54,16 @@ func (f *front) describeCall(argv [][]byte) (console.Command, error) {
 		call.Keys = append(call.Keys, argv[ref.Index])
 	}
 	return call, nil
+}
+
+// callPermission checks a call against a user's ACL rules, without running it or writing to ACL LOG.
+func (f *front) callPermission(user *acl.User, db int, argv [][]byte) acl.Reason {
+	c, refusal := f.table.Find(argv)
+	if refusal != "" {
+		return acl.DeniedCommand
+	}
+	why, _ := c.PermissionIn(command.Selection{DB: db, Databases: int(f.cfg.Now().Databases)}, user, argv, new([]command.KeyRef))
+	return why
 }
 
 // updateTimeline runs on the agent's loop.

@@ -30,6 +30,9 @@ func (d developer) estimatesSkewedData() {
 	d.write("EVAL", fill, "1", "celery-task-meta-0{d}", "2000", "20")
 	d.write("EVAL", fill, "1", "bull:{a}:", "6000", "1500")
 	d.onPage("Memory", func() {
+		d.click(".tabs button", "Prefix")
+		d.set("[name=match]", "")
+		d.click("form button", "Sample")
 		d.awaitSample()
 		d.see("button", "Sample more")
 		d.see(".usage tbody tr:first-child", "bull:*≈")

@@ -96,7 +96,7 @@ func TestBrowserOnAFullNode(t *testing.T) {
 	visit("Indexes", func() {
 		d.click("td button", "manuals")
 		d.click(".query button", "Search")
-		d.see(".hits tr", "600000 bytes, not loaded)sailing")
+		d.see(".hits tr", "sailing… (600000 bytes, not loaded)")
 	})
 	visit("Pub/Sub", func() {
 		d.set("form:not([hidden]) [name=match]", "user:7:*")

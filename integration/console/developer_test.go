@@ -76,9 +76,11 @@ func TestBrowserForDevelopers(t *testing.T) {
 	d.usesMemoryPage()
 	d.readsValues()
 	d.queriesAnIndex()
+	d.totalsAnIndex()
 	d.deletesByPattern()
 	d.appendsToAndRemovesADocument()
 	d.estimatesSkewedData()
+	d.keepsTheCommandLinesNode()
 	d.profilesWritesAcrossShards()
 	d.followsTheEventsOfAllShards()
 	d.profiles()
@@ -87,6 +89,7 @@ func TestBrowserForDevelopers(t *testing.T) {
 
 func (d developer) usesMemoryPage() {
 	d.onPage("Memory", func() {
+		d.click(".tabs button", "Prefix")
 		d.see("small", "Sample: 6,001 keys, complete")
 		d.see(".usage tr:first-child", "4,500")
 		d.click(".usage button", shownHostile+":*")
@@ -98,6 +101,8 @@ func (d developer) usesMemoryPage() {
 		d.click(".usage button", "hash")
 		d.click("button", "Browse all")
 		d.see("main:not(:has(.usage)) td", "user:")
+		d.set("[aria-label=Type]", "")
+		d.click("form button", "Search")
 	})
 }
 
@@ -108,7 +113,7 @@ func (d developer) readsValues() {
 	require.NoError(d.t, z.Close())
 	d.write("SET", "v:packed", packed.String())
 	d.write("HSET", "v:session", "token", "t", "name", "n")
-	d.write("HEXPIRE", "v:session", "36000", "FIELDS", "1", "token")
+	d.write("HEXPIRE", "v:session", "37800", "FIELDS", "1", "token")
 	const member = `<u>a.\"b\"\\\n</u>` // in JSON
 	owner := d.write("JSON.SET", "v:doc", "$", `{"`+member+`":[1,{"id":12345678901234567890}],"name":"Ada"}`)
 	d.write("EXPIRE", "v:doc", "36000")

@@ -22,7 +22,7 @@ export async function call(route, body = {}, signal) {
   }
   if (response.headers.get('Content-Type') !== 'application/json') throw unanswered(`HTTP ${response.status} ${response.statusText}`);
   const reply = JSON.parse(text);
-  if (!response.ok) throw new Error(reply.error);
+  if (!response.ok) throw Object.assign(new Error(reply.error), {status: response.status});
   return reply;
 }
 

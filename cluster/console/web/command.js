@@ -1,17 +1,32 @@
 // The command line. Its history stays in memory, because commands can contain passwords.
 import {call} from './api.js';
 import {badge, card, dialog, fill, h, select} from './dom.js';
-import {labelOf, model} from './model.js';
+import {addrOf, labelOf, model} from './model.js';
+import {rightsIn} from './rights.js';
+import {recall, remember} from './state.js';
 
 const maxEntries = 100;
-let kept = {}; // the output and the history of one login
+let kept = {}; // the output, the history and the unanswered commands of one login
 
 export function commandPage() {
-  if (kept.token !== sessionStorage.token) kept = {token: sessionStorage.token, log: h('div.terminal', {role: 'log'}), history: []};
+  if (kept.token !== sessionStorage.token) kept = {token: sessionStorage.token, log: h('div.terminal', {role: 'log'}), history: [], queue: Promise.resolve()};
   const {log, history} = kept, {cluster, nodes, writes} = model.overview;
-  const db = h('input', {type: 'number', min: 0, max: 9999, value: 0});
-  const node = select('Node', [['', 'Route by key'], ...nodes.toSorted((a, b) => a.addr.localeCompare(b.addr)).map(n => [n.id, labelOf(n)])]);
-  let position = history.length, queue = Promise.resolve();
+  const saved = {db: 0, node: '', ...recall('command')}, mode = h('span');
+  const db = h('input', {type: 'number', name: 'db', min: 0, max: 9999, required: true, value: saved.db, oninput: targetChanged});
+  const choices = new Map([['', 'Route by key'], ...nodes.toSorted((a, b) => a.addr.localeCompare(b.addr)).map(n => [n.id, labelOf(n)])]);
+  if (!choices.has(saved.node)) choices.set(saved.node, `${addrOf(saved.node)} (not a member)`); // commands must not go elsewhere instead
+  const node = select('Node', [...choices], targetChanged);
+  let position = history.length;
+  node.value = saved.node;
+
+  async function targetChanged() {
+    if (!db.validity.valid) return;
+    const selected = +db.value;
+    remember('command', {db: selected, node: node.value});
+    const may = await rightsIn(selected), limited = badge('plain', writes ? 'keys are read-only for this user' : 'read-only');
+    if (selected === +db.value) fill(mode, may.create || may.purge ? badge('warn', 'writes enabled') : limited);
+  }
+  targetChanged();
 
   function print(request) {
     const source = h('small'), output = h('pre', '…');
@@ -27,10 +42,12 @@ export function commandPage() {
 
   // send keeps the commands in the order in which the user typed them.
   function send(request, show) {
-    queue = queue.then(() => call('command', request)).catch(e => ({output: e.message, failed: true})).then(reply => {
+    kept.queue = kept.queue.then(() => call('command', request)).catch(e => ({output: e.message, failed: true})).then(reply => {
       if (!reply.confirm) return show(reply);
       show({output: 'Not run without confirmation.'});
-      return dialog('Run this command?', [h('pre', request.line), h('p.muted', 'It can delete data, change the configuration or block the node.')],
+      const where = request.node ? addrOf(request.node) : `the owner of the key, or ${labelOf(nodes.find(n => n.me))} without a key`;
+      return dialog('Run this command?', [h('pre', request.line), h('p', `Selected database: ${request.db}.`, cluster && ` Node: ${where}.`),
+        h('p.muted', 'It can delete data, change the configuration or block the node.')],
         {label: 'Run', danger: true, run() {
           show({output: '…'});
           send({...request, confirmed: true}, show);
@@ -57,6 +74,7 @@ export function commandPage() {
       fill(log);
     } else if (selected) {
       db.value = +selected[1];
+      targetChanged();
       print(request)({output: `The next commands use database ${db.value}.`});
     } else {
       send(request, print(request));
@@ -67,7 +85,7 @@ export function commandPage() {
     input.focus();
     log.scrollTop = log.scrollHeight;
   });
-  return card('Command line', writes ? badge('warn', 'writes enabled') : badge('plain', 'read-only'), log,
+  return card('Command line', mode, log,
     h('form.row.prompt', {onsubmit}, input, cluster && node, h('label.row', 'DB', db), h('button.primary', 'Run')),
     h('small', `Commands run as ${model.overview.user}, with the quoting of redis-cli. The arrow keys recall earlier commands.`,
       cluster && ' A command without a key runs on one node.'));

@@ -2,14 +2,22 @@
 import {call} from './api.js';
 import {fromBase64, fromEscaped, fromText, toBase64, toEscaped} from './bytes.js';
 import {dialog, field, fill, h, notice, select} from './dom.js';
-import {typeName} from './format.js';
+import {exactTTL, typeName} from './format.js';
 import {model} from './model.js';
 import {editor, viewer} from './viewer.js';
 
 const maxValueBytes = 512 << 10; // maxElementBytes on the server
+const maxLabelBytes = 300;
 
-// A target is {db, key, type}, with the key in base64.
+// A target is {db, key, type}, with the key in base64. An element that is addressed by an index also has the anchor from its page.
 const edit = (target, action, fields) => call('edit', {...target, action, ...fields});
+
+const shorten = data => toEscaped(data.subarray(0, maxLabelBytes)) + (data.length > maxLabelBytes ? '…' : '');
+
+export const keyLabel = ({db, key}) => [h('code', shorten(fromBase64(key)) || h('i', '(empty name)')), ` in database ${db}`];
+
+// keyDialog is a dialog that names the key on which it acts.
+export const keyDialog = (target, title, body, ...actions) => dialog(title, [h('p', 'Key ', keyLabel(target)), body], ...actions);
 
 function encodeValue(data) {
   if (data.length > maxValueBytes) throw new Error('The console cannot write a value over 512 KiB.');
@@ -52,41 +60,49 @@ export function createKey(db, done) {
 
 export function addElement(target, done) {
   const [fields, read] = elementInputs(target.type);
-  dialog(`Add to the ${typeName(target.type)}`, fields, {label: 'Add', run: () => edit(target, 'add', read()).then(done)});
+  keyDialog(target, `Add to the ${typeName(target.type)}`, fields, {label: 'Add', run: () => edit(target, 'add', read()).then(done)});
 }
 
 // appendItem adds to the end of the JSON array at path, which the user can change.
 export function appendItem(target, path, done) {
   const [pathField, id] = nameInput('Path of the array', toEscaped(fromText(path))), [valueField, value] = editor('JSON');
-  dialog('Append to an array', [pathField, h('div.field', 'JSON', valueField)],
+  keyDialog(target, 'Append to an array', [pathField, h('div.field', 'JSON', valueField)],
     {label: 'Append', run: () => edit(target, 'append', {id: id(), value: encodeValue(value())}).then(done)});
 }
 
-export function changeTTL(target, page, done) {
-  const [input, ttl] = ttlInput(page.ttl);
-  dialog('Change the TTL', input, {label: 'Save', run: () => edit(target, 'expire', {ttl: ttl(), version: page.expiry}).then(done)});
+// changeTTL reads the TTL again, because the panel's has aged. For the same reason, it does not write back an unchanged value.
+export async function changeTTL(target, done) {
+  const page = await call('value', {db: target.db, key: target.key, skip_large: true}).catch(e => {
+    if (e.status !== 404) throw e;
+  });
+  if (!page) return done();
+  const [input, ttl] = ttlInput(page.ttl), initial = ttl();
+  const hint = page.ttl >= 0 && h('small', `Now ${exactTTL(page.ttl)}. An unchanged value keeps that time, and an empty one removes the expiry.`);
+  return keyDialog(target, 'Change the TTL', [input, hint], {label: 'Save', async run() {
+    if (ttl() !== initial) await edit(target, 'expire', {ttl: ttl(), version: page.expiry});
+    done();
+  }});
 }
 
-export const deleteKey = (target, page, done) =>
-  dialog('Delete this key?', [h('pre', page.name), h('p.muted', `The ${typeName(page.type)} in database ${target.db} cannot be restored.`)],
-    {label: 'Delete', danger: true, run: () => edit(target, 'delete').then(done)});
+export const deleteKey = (target, done) => keyDialog(target, 'Delete this key?', h('p.muted', `The ${typeName(target.type)} cannot be restored.`),
+  {label: 'Delete', danger: true, run: () => edit(target, 'delete').then(done)});
 
 // openElement loads an element in full, so that the editor never starts from an abbreviated cell. id is null for a string.
-export async function openElement(target, id, done) {
-  const address = {...target, id: id && toBase64(id)}, {writes, editors} = model.overview;
+export async function openElement(target, id, may, done) {
+  const address = {...target, id: id && toBase64(id)};
   const {value, fields, truncated, version} = await call('element', address), data = fromBase64(value);
-  const title = h('code', id ? toEscaped(id) : toEscaped(fromBase64(target.key))), editable = writes && !truncated && editors[target.type].replacing;
+  const title = id ? [target.type === 'list' && 'Index ', h('code', toEscaped(id))] : 'Edit the string', editable = may.replace && !truncated;
 
   const replace = () => {
     const [input, read] = editor('Value', data);
-    dialog(title, input, {label: 'Save', run: () => edit(address, 'replace', {value: encodeValue(read()), version}).then(done)});
+    keyDialog(target, title, input, {label: 'Save', run: () => edit(address, 'replace', {value: encodeValue(read()), version}).then(done)});
   };
-  const root = typeName(target.type) === 'JSON' && toEscaped(id) === '$';
-  const remove = () => dialog(root ? 'Delete this key?' : 'Remove this element?',
-    root ? [h('pre', toEscaped(fromBase64(target.key))), notice('warn', '$ is the whole document. Removing it deletes the key.')] : h('pre', title),
-    {label: root ? 'Delete' : 'Remove', danger: true, run: () => edit(address, 'remove', {version}).then(() => done({keyDeleted: root}))});
+  const root = typeName(target.type) === 'JSON' && toEscaped(id) === '$', hasValue = !fields && target.type !== 'set';
+  const remove = () => keyDialog(target, root ? 'Delete this key?' : 'Remove this element?',
+    root ? notice('warn', '$ is the whole document. Removing it deletes the key.') : h('pre', title, hasValue && `: ${shorten(data)}`),
+    {label: root ? 'Delete' : 'Remove', danger: true, run: () => edit(address, 'remove', {version}).then(done)});
   const content = !fields ? viewer(data) : fields.map((part, i) => (i % 2 ? viewer(fromBase64(part)) : h('b', h('code', toEscaped(fromBase64(part))))));
   if (!id && editable) return replace();
-  return dialog(title, [truncated && notice('warn', 'Only the start of this value is shown. It is too large to edit in the console.'), content],
-    writes && id && {label: 'Remove…', run: remove}, editable && {label: 'Edit', run: replace});
+  return keyDialog(target, title, [truncated && notice('warn', 'Only the start of this value is shown. It is too large to edit in the console.'), content],
+    may.remove && id && {label: 'Remove…', run: remove}, editable && {label: 'Edit', run: replace});
 }

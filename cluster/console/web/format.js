@@ -16,9 +16,21 @@ export const seconds = orDash(s => {
   const [size, unit] = [[86400, 'd'], [3600, 'h'], [60, 'min']].find(([size]) => s >= 2 * size) ?? [1, 's'];
   return `${Math.round(s / size)} ${unit}`;
 });
-export const ttl = orDash(ms => (ms < 0 ? 'none' : seconds(ms / 1000)));
+// ttl gives the two largest units.
+export const ttl = orDash(ms => {
+  if (ms < 0) return 'none';
+  const s = Math.ceil(ms / 1000), parts = [[s / 86400, 'd'], [s / 3600 % 24, 'h'], [s / 60 % 60, 'min'], [s % 60, 's']];
+  const first = parts.findIndex(([n]) => n >= 1);
+  return first < 0 ? '0 s' : parts.slice(first, first + 2).filter(([n]) => n >= 1).map(([n, unit]) => `${count(Math.floor(n))} ${unit}`).join(' ');
+});
 export const clock = ms => new Date(ms).toLocaleTimeString('en-GB');
 export const dateTime = ms => `${new Date(ms).toLocaleDateString('en-US', {month: 'short', day: 'numeric'})}, ${clock(ms)}`;
+// exactTTL gives the seconds that are left now and the time of the expiry, or '' without one.
+export function exactTTL(ms) {
+  if (ms == null || ms < 0) return '';
+  const end = new Date(Date.now() + ms), left = `${count(Math.ceil(ms / 1000))} s`;
+  return Number.isNaN(+end) ? left : `${left}, until ${end.toLocaleDateString('en-US', {dateStyle: 'medium'})}, ${clock(end)}`;
+}
 export const plural = (n, noun) => `${count(n)} ${noun}${n === 1 ? '' : 's'}`;
 export const sentence = text => text.charAt(0).toUpperCase() + text.slice(1);
 

@@ -3,13 +3,15 @@ import {call, latestOnly, sleep} from './api.js';
 import {attempt, card, depthSelect, empty, failures, fill, h, meter, patch, table, tabs} from './dom.js';
 import {estimate} from './estimate.js';
 import * as fmt from './format.js';
-import {browse, cursorsAfter, memoryColumn, scanPauseMs, searchForm, ttlColumn, typeColumn} from './keys.js';
+import {allKeys, browse, cursorsAfter, memoryColumn, scanPauseMs, searchForm, ttlColumn, typeColumn} from './keys.js';
 import {labelOf, model, sum, watch} from './model.js';
+import {recall, remember} from './state.js';
 import {displayName, patternOf, segmentEnd} from './tree.js';
 import {valuePanel} from './value.js';
 
 const stepKeys = 10000, maxKeys = 200000, maxNameBytes = 32 << 20;
 const maxUnaskedRequests = 10; // for a user who may read few of the keys
+const maxUnexplainedShare = 0.5; // above it, the sample continues, because it has probably missed a large key
 const maxGroups = 30, maxListedKeys = 100;
 const ttlBuckets = [[0, 'No expiry'], [60e3, 'Under a minute'], [3600e3, 'Under an hour'], [86400e3, 'Under a day'], [Infinity, 'A day or more']];
 
@@ -47,22 +49,38 @@ function cacheTable() {
 
 export function memoryPage(signal) {
   const chart = h('div.stack.tall.usage'), progress = h('div.stack'), members = h('div.stack.tall.members'), restart = latestOnly(signal);
-  let query = {db: 0}, grouping = 'Prefix', sample;
-  const [panel, keyColumn] = valuePanel(signal, () => query.db), depth = depthSelect(() => draw());
+  const saved = recall('memory'), depth = depthSelect(() => draw());
+  const {panel, keyColumn, keyTable, open: openKey} = valuePanel(signal, {db: () => query.db, onChange: updateSample});
+  let {query = allKeys, grouping = 'Prefix'} = saved, sample;
+  depth.value = saved.depth ?? 1;
 
   const nodes = () => [...sample.nodes.values()], scanned = () => sum(nodes().map(n => n.scanned.size)) ?? 0;
   const partial = () => sample.cursors !== null || sample.failed.length > 0;
 
+  function updateSample({key}, facts) {
+    for (const node of nodes()) {
+      if (facts) {
+        for (const known of [node.scanned.get(key), ...node.drawn]) if (known?.key === key) Object.assign(known, facts);
+      } else {
+        node.scanned.delete(key);
+        node.drawn = node.drawn.filter(k => k.key !== key);
+      }
+    }
+    draw();
+    showProgress(sample.goal);
+  }
+
   function open(group) {
     const keys = group.keys.toSorted((a, b) => b.memory - a.memory).slice(0, maxListedKeys);
     fill(members, card(h('code', group.label), group.query && h('button', {onclick: () => browse({...query, ...group.query})}, 'Browse all'),
-      h('small', `The ${fmt.count(keys.length)} largest of ${fmt.plural(group.keys.length, 'sampled key')}`),
-      table([keyColumn, typeColumn, ttlColumn, memoryColumn], keys)));
+      h('small', keys.length < group.keys.length && `The ${fmt.count(keys.length)} largest of `, fmt.plural(group.keys.length, 'sampled key')),
+      keyTable([keyColumn, typeColumn, ttlColumn, memoryColumn], keys)));
     panel.hidden = false;
     members.scrollIntoView({block: 'nearest'});
   }
 
   function draw() {
+    remember('memory', {query, grouping, depth: depth.value});
     const byLabel = new Map(), {keys, dataBytes} = estimate(nodes());
     for (const key of keys) {
       const group = groupings[grouping](key, +depth.value);
@@ -76,6 +94,7 @@ export function memoryPage(signal) {
     const explained = sum(groups.map(g => g.bytes)) ?? 0, filtered = query.match || query.type, about = partial() ? '≈ ' : '';
     const total = partial() || filtered ? dataBytes && Math.max(dataBytes, explained) : explained, rows = groups.slice(0, maxGroups);
     if (rows.length && (partial() || filtered)) rows.push({bytes: total ? total - explained : NaN});
+    sample.mostlyUnexplained = !filtered && total - explained > maxUnexplainedShare * total;
     const remainder = h('span.unexplained', {title: 'Includes rare large keys, other databases and keys that this user may not read.'},
       filtered ? 'Other data' : 'Not explained', ' · ', h('a', {href: '#bigkeys'}, 'Big keys'));
     const figure = (title, value, format) => ({title, value, number: true, format: (n, g) =>
@@ -87,7 +106,7 @@ export function memoryPage(signal) {
       figure('Memory', g => g.bytes, fmt.bytes),
       figure('Share', g => 100 * g.bytes / total, fmt.percent),
       figure('Keys', g => g.count, (n, rough) => fmt.count(rough ? roundDown(n) : n)),
-    ], rows, sample.cursors === null ? 'No keys found.' : 'No keys found yet.'),
+    ], rows, sample.cursors === null ? form.noKeys(query) : 'No keys found yet.'),
     rest.length > 0 && h('small', `${fmt.plural(rest.length, 'smaller group')} with ${about}${fmt.bytes(sum(rest.map(g => g.bytes)))}`));
   }
 
@@ -95,11 +114,13 @@ export function memoryPage(signal) {
 
   function showProgress(goal) {
     const total = sum(nodes().map(n => n.totalKeys)), draws = sum(nodes().map(n => n.draws)) ?? 0;
+    sample.goal = goal;
     const stop = () => {
       restart();
       showProgress();
     };
-    fill(progress, goal && meter(scanned() / Math.min(goal, total || goal)), h('div.row',
+    const end = Math.min(scanned() < goal ? goal : maxKeys, total || Infinity);
+    fill(progress, goal && meter(scanned() / end), h('div.row',
       h('small.grow', `Sample: ${fmt.plural(scanned(), 'key')}`,
         !partial() ? ', complete' : ` and ${fmt.plural(draws, 'random draw')}${total ? ` in a database of ${fmt.count(total)}` : ', partial'}`),
       goal ? h('button', {onclick: stop}, 'Stop') : sample.cursors !== null && !full() && h('button', {onclick: () => grow()}, 'Sample more')));
@@ -107,7 +128,8 @@ export function memoryPage(signal) {
 
   const grow = (maxRequests = Infinity) => attempt(chart, async () => {
     const running = restart(), goal = scanned() + Math.max(stepKeys, scanned());
-    for (let i = 0; i < maxRequests && sample.cursors !== null && scanned() < goal && !full(); i++) {
+    const needsMore = requests => (scanned() < goal ? requests < maxRequests : sample.mostlyUnexplained);
+    for (let i = 0; needsMore(i) && sample.cursors !== null && !full(); i++) {
       showProgress(goal);
       const results = await call('keys', {...query, cursors: sample.cursors, sample: true}, running);
       for (const {id, data} of results.filter(r => r.data)) {
@@ -129,10 +151,12 @@ export function memoryPage(signal) {
 
   function start(wanted, maxRequests) {
     [query, sample, panel.hidden] = [wanted, {nodes: new Map(), failed: [], nameBytes: 0}, true];
+    openKey(null);
     fill(members, h('div.card', empty('Select a row to see its keys.')));
     draw();
     grow(maxRequests);
   }
+  const form = searchForm('Sample', start, query);
   start(query, maxUnaskedRequests);
   const views = tabs(Object.keys(groupings), grouping, name => {
     grouping = name;
@@ -144,5 +168,5 @@ export function memoryPage(signal) {
     caches.hidden = !rows;
     patch(caches, rows);
   }, signal);
-  return h('div.split', card('Memory', h('div.row', depth, views), caches, searchForm('Sample', start), progress, chart), h('div.stack', members, panel));
+  return h('div.split', card('Memory', h('div.row', depth, views), caches, form, progress, chart), h('div.stack', members, panel));
 }

@@ -27,7 +27,7 @@ async function walk(request, proceed, show) {
 function remove(query, expected, done) {
   const body = h('div.stack', meter(0)), message = h('div', {role: 'alert'});
   const stop = h('button', {type: 'button', onclick: () => { stop.disabled = true; }}, 'Stop');
-  const el = dialog(['Deleting ', h('code', query.match)], [body, message, h('div.row', stop)]);
+  const el = dialog(['Deleting ', h('code', query.match), ` in database ${query.db}`], [body, message, h('div.row', stop)]);
   attempt(message, async () => {
     const state = await walk({...query, confirm: query.match}, () => el.isConnected && !stop.disabled, ({deleted}) =>
       fill(body, meter(Math.min(deleted / expected, 1)), h('p', `${fmt.plural(deleted, 'key')} deleted`)));

@@ -26,23 +26,32 @@ function definition(d, keyColumn) {
 function queryPanel(index, signal) {
   const results = h('div.stack.tall.hits', empty('Enter a query, or search for * to see all documents.'));
   const details = h('div.stack', empty('Loading…')), total = h('small'), restart = latestOnly(signal);
-  const [panel, keyColumn] = valuePanel(signal), dialect = select('Dialect', dialects);
+  let repeat, indexed = [];
+  const {panel, keyColumn} = valuePanel(signal, {onChange: () => repeat?.()}), dialect = select('Dialect', dialects);
   const text = h('input.grow', {name: 'query', value: '*', ariaLabel: 'Query', spellcheck: false, placeholder: '@name:ada @age:[30 40]'});
 
   const show = (request, trail) => attempt(results, async () => {
+    const running = restart();
+    repeat = () => show(request, trail);
     fill(total);
-    const page = await call('search', {...request, offset: trail.at(-1)}, restart());
-    const names = [...new Set(page.hits.flatMap(hit => (hit.fields ?? []).map(([name]) => name)))];
-    fill(total, fmt.plural(page.total, 'result'), (names.length > maxColumns || page.hits.some(hit => hit.more)) && ', with some of their fields');
-    fill(results, failures(page.hits.map(hit => ({addr: hit.name, error: hit.error}))), table([keyColumn, ...names.slice(0, maxColumns).map(name =>
+    await describe();
+    const page = await call('search', {...request, offset: trail.at(-1), indexed: indexed.map(f => f.identifier)}, running);
+    const found = new Set(page.hits.flatMap(hit => (hit.fields ?? []).map(([name]) => name)));
+    const first = new Set(indexed.map(f => f.source).filter(name => found.has(name)));
+    const names = [...first.union(found)], columns = Math.max(first.size, maxColumns);
+    fill(total, fmt.plural(page.total, 'result'), (names.length > columns || page.hits.some(hit => hit.more)) && ', with some of their fields');
+    fill(results, failures(page.hits.map(hit => ({addr: hit.name, error: hit.error}))), table([keyColumn, ...names.slice(0, columns).map(name =>
       ({title: code(name), value: hit => h('span.cell', code(hit.fields?.find(f => f[0] === name)?.[1]))}))], page.hits, 'No document matches.'),
     pager(trail, page.next, next => show(request, next)));
   });
-  const describe = () => attempt(details, async () => fill(details, definition(await call('index', {index: index.key}, signal), keyColumn)));
+  const describe = () => attempt(details, async () => {
+    const described = await call('index', {index: index.key}, signal);
+    indexed = described.fields.filter(f => f.type !== 'VECTOR'); // a vector is not readable
+    fill(details, definition(described, keyColumn));
+  });
   function onsubmit(event) {
     event.preventDefault();
     show({index: index.key, query: text.value, dialect: +dialect.value}, [0]);
-    describe();
   }
   describe();
   return h('div.split.third', card(['Query ', code(index.name)], total, h('form.row.query', {onsubmit}, text, dialect, h('button.primary', 'Search')), results),

@@ -42,7 +42,9 @@ type Backend struct {
 	Health   func() *health.Report // the node's own
 	// Describe looks up a call in the command table. It enables the command line.
 	Describe func(argv [][]byte) (Command, error)
-	Audit    Auditor // nil if the audit log is off
+	// Permission says why the ACL refuses a call in a database, or acl.Allowed. Without it, the page offers no change.
+	Permission func(user *acl.User, db int, argv [][]byte) acl.Reason
+	Audit      Auditor // nil if the audit log is off
 }
 
 const (
@@ -100,6 +102,8 @@ func (s *server) handler() Handler {
 	mux.Handle("POST /api/element", query(s.user, queryTimeout, s.element))
 	mux.Handle("POST /api/groups", query(s.user, queryTimeout, s.groups))
 	mux.Handle("POST /api/group", query(s.user, queryTimeout, s.group))
+	mux.Handle("POST /api/locate", query(s.user, queryTimeout, s.locate))
+	mux.Handle("POST /api/rights", query(s.user, queryTimeout, s.rights))
 	mux.Handle("POST /api/edit", write(s, s.edit))
 	mux.Handle("POST /api/editgroup", write(s, s.editGroup))
 	mux.Handle("POST /api/command", route(s.command))

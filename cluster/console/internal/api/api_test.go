@@ -49,7 +49,7 @@ func TestAccess(t *testing.T) {
 		"malformed JSON password": {password: `"`, want: 400},
 	}
 	for _, route := range []string{"keys", "value", "hotkeys", "slowlog", "clients", "names", "element", "groups", "group", "edit", "editgroup", "command",
-		"json", "decode", "index", "search", "purge", "channels", "publish", "subscribe", "profile", "feed"} {
+		"locate", "rights", "json", "decode", "index", "search", "purge", "channels", "publish", "subscribe", "profile", "feed"} {
 		cases[route+" without a login"] = access{route: route, want: 401}
 	}
 	for name, c := range cases {

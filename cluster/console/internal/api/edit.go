@@ -43,17 +43,16 @@ type editor struct {
 
 // editForm tells the page how to address and add elements.
 type editForm struct {
-	IDColumn  int    `json:"id_column"`
-	AddID     string `json:"add_id,omitempty"` // the labels of the inputs for a new element
-	AddValue  string `json:"add_value,omitempty"`
-	Replacing bool   `json:"replacing"` // whether an element's value can be replaced
+	IDColumn int    `json:"id_column"`
+	AddID    string `json:"add_id,omitempty"` // the labels of the inputs for a new element
+	AddValue string `json:"add_value,omitempty"`
 }
 
 // editors is indexed by the reply to TYPE. A key of any other type can only be deleted or given an expiry.
 var editors = map[string]editor{
 	jsonType: jsonEditor,
 	"string": {
-		editForm: editForm{AddValue: "Value", Replacing: true},
+		editForm: editForm{AddValue: "Value"},
 		read: func(c *conn, e element) (resp.Value, error) {
 			return c.do("GETRANGE", e.key, "0", decimal(maxElementBytes))
 		},
@@ -62,7 +61,7 @@ var editors = map[string]editor{
 		unique:  true,
 	},
 	"hash": {
-		editForm: editForm{AddID: "Field", AddValue: "Value", Replacing: true},
+		editForm: editForm{AddID: "Field", AddValue: "Value"},
 		read:     readWith("HGET"),
 		replace: func(e element) []string {
 			return []string{"HSETEX", e.key, "FXX", "KEEPTTL", "FIELDS", "1", e.id, e.value}
@@ -72,7 +71,7 @@ var editors = map[string]editor{
 		unique: true,
 	},
 	"list": {
-		editForm: editForm{AddValue: "Element", Replacing: true},
+		editForm: editForm{AddValue: "Element"},
 		read:     readWith("LINDEX"),
 		replace:  func(e element) []string { return []string{"LSET", e.key, e.id, e.value} },
 		add:      func(e element) []string { return []string{"RPUSH", e.key, e.value} },
@@ -94,7 +93,7 @@ var editors = map[string]editor{
 		unique: true,
 	},
 	"zset": {
-		editForm: editForm{IDColumn: 1, AddID: "Member", AddValue: "Score", Replacing: true},
+		editForm: editForm{IDColumn: 1, AddID: "Member", AddValue: "Score"},
 		read:     readWith("ZSCORE"),
 		replace:  func(e element) []string { return []string{"ZADD", e.key, "XX", e.value, e.id} },
 		add:      func(e element) []string { return []string{"ZADD", e.key, e.value, e.id} },
@@ -143,6 +142,8 @@ type elementRequest struct {
 	Key  []byte `json:"key"`
 	Type string `json:"type"` // as the page last saw it
 	ID   []byte `json:"id"`
+	// Anchor is set if ID is an index, or a path through one.
+	Anchor *anchor `json:"anchor"`
 }
 
 type elementReply struct {
@@ -164,6 +165,9 @@ func (s *server) element(ctx context.Context, user credentials, in elementReques
 			return elementReply{}, err
 		}
 		v, err := ed.read(c, element{key: string(in.Key), id: string(in.ID)})
+		if err == nil {
+			err = in.Anchor.check(c, ed, in.Key)
+		}
 		if err == nil && v.IsNull() {
 			err = errNoElement
 		}
@@ -231,6 +235,9 @@ func planEdit(c *conn, in editRequest) ([][]string, error) {
 		wantType = "none"
 	}
 	if err := expectType(c, e.key, wantType); err != nil {
+		return nil, err
+	}
+	if err := in.Anchor.check(c, ed, in.Key); err != nil {
 		return nil, err
 	}
 	switch {

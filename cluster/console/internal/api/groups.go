@@ -100,16 +100,20 @@ type groupEditRequest struct {
 	Consumer []byte `json:"consumer"`
 }
 
-func (s *server) editGroup(ctx context.Context, user credentials, in groupEditRequest) (none, error) {
-	key, group, consumer := string(in.Key), string(in.Group), string(in.Consumer)
-	argv, ok := map[string][]string{
-		"create":      {"XGROUP", "CREATE", key, group, in.Entry},
-		"setid":       {"XGROUP", "SETID", key, group, in.Entry},
+// groupCommands returns the command of each action.
+func groupCommands(key, group, consumer, entry string) map[string][]string {
+	return map[string][]string{
+		"create":      {"XGROUP", "CREATE", key, group, entry},
+		"setid":       {"XGROUP", "SETID", key, group, entry},
 		"destroy":     {"XGROUP", "DESTROY", key, group},
 		"delconsumer": {"XGROUP", "DELCONSUMER", key, group, consumer},
-		"ack":         {"XACK", key, group, in.Entry},
-		"claim":       {"XCLAIM", key, group, consumer, "0", in.Entry, "JUSTID"},
-	}[in.Action]
+		"ack":         {"XACK", key, group, entry},
+		"claim":       {"XCLAIM", key, group, consumer, "0", entry, "JUSTID"},
+	}
+}
+
+func (s *server) editGroup(ctx context.Context, user credentials, in groupEditRequest) (none, error) {
+	argv, ok := groupCommands(string(in.Key), string(in.Group), string(in.Consumer), in.Entry)[in.Action]
 	if !ok {
 		return none{}, errBadEdit
 	}

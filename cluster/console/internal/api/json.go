@@ -14,7 +14,7 @@ const jsonType = "ReJSON-RL"
 
 // jsonEditor addresses the parts of a document by their JSONPath.
 var jsonEditor = editor{
-	editForm: editForm{AddID: "Path, such as $ or $.name", AddValue: "JSON", Replacing: true},
+	editForm: editForm{AddID: "Path, such as $ or $.name", AddValue: "JSON"},
 	read: func(c *conn, e element) (resp.Value, error) {
 		matches, err := c.do("JSON.GET", e.key, e.id)
 		matches.Str = onlyMatch(matches.Str)
@@ -35,8 +35,10 @@ func planAppend(c *conn, e element) ([][]string, error) {
 	if err == nil && (len(types.Elems) != 1 || types.Elems[0].Text() != "array") {
 		err = errNoArray
 	}
-	return [][]string{{"JSON.ARRAPPEND", e.key, e.id, e.value}}, err
+	return [][]string{appendCommand(e)}, err
 }
+
+func appendCommand(e element) []string { return []string{"JSON.ARRAPPEND", e.key, e.id, e.value} }
 
 // pathEscaper quotes a name for JSONPath, which has no other escapes.
 var pathEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
@@ -51,6 +53,8 @@ type jsonRequest struct {
 	Key    []byte `json:"key"`
 	Path   string `json:"path"` // of an object or an array; "" for a list with only the root
 	Offset int    `json:"offset"`
+	// Anchor is that of the node at Path.
+	Anchor *anchor `json:"anchor"`
 }
 
 type jsonNode struct {
@@ -59,9 +63,11 @@ type jsonNode struct {
 	Type   string `json:"type"`
 	Value  string `json:"value"`  // of a scalar, as abbreviated JSON
 	Length int64  `json:"length"` // of an object or an array
+	// Anchor is set if the node is an array element or a part of one.
+	Anchor *anchor `json:"anchor,omitempty"`
 }
 
-// jsonChildren returns one page of one level of a document, so its cost does not depend on the other levels.
+// jsonChildren returns one page of one level of a document.
 func (s *server) jsonChildren(ctx context.Context, user credentials, in jsonRequest) ([]jsonNode, error) {
 	nodes, _, err := visitOwner(ctx, s, user, in.DB, in.Key, func(c *conn) ([]jsonNode, error) {
 		c.keepEvictionOrder()
@@ -69,7 +75,10 @@ func (s *server) jsonChildren(ctx context.Context, user credentials, in jsonRequ
 		if err != nil {
 			return nil, err
 		}
-		return nodes, describeNodes(c, string(in.Key), nodes)
+		if err := describeNodes(c, string(in.Key), nodes); err != nil {
+			return nil, err
+		}
+		return nodes, in.Anchor.check(c, jsonEditor, in.Key)
 	})
 	return nodes, err
 }
@@ -83,9 +92,12 @@ func listChildren(c *conn, in jsonRequest) ([]jsonNode, error) {
 		return nil, err
 	}
 	length, err := c.do("JSON.ARRLEN", string(in.Key), in.Path)
+	if err != nil {
+		return nil, err
+	}
 	members, nodes := elem(names, 0).Elems, []jsonNode{}
 	for i := max(in.Offset, 0); i < max(len(members), int(elem(length, 0).Int)) && len(nodes) < pageSize; i++ {
-		node := jsonNode{Name: decimal(int64(i))}
+		node := jsonNode{Name: decimal(int64(i)), Anchor: in.Anchor}
 		step := node.Name
 		if len(members) > 0 {
 			node.Name, step = abbreviate(members[i].Str), `"`+pathEscaper.Replace(members[i].Text())+`"`
@@ -93,7 +105,28 @@ func listChildren(c *conn, in jsonRequest) ([]jsonNode, error) {
 		node.Path = in.Path + "[" + step + "]"
 		nodes = append(nodes, node)
 	}
+	if in.Anchor == nil && len(members) == 0 {
+		err = anchorElements(c, string(in.Key), nodes)
+	}
 	return nodes, err
+}
+
+// anchorElements makes each element of an outermost array its own anchor. It precedes describeNodes, so that a shift between the
+// two fails a later edit instead of misdirecting it.
+func anchorElements(c *conn, key string, nodes []jsonNode) error {
+	var commands [][]string
+	for _, n := range nodes {
+		commands = append(commands, []string{"JSON.GET", key, n.Path})
+	}
+	replies, err := c.pipeline(commands...)
+	for i, reply := range replies {
+		if err := reply.Err(); err != nil {
+			return err
+		}
+		reply.Str = onlyMatch(reply.Str)
+		nodes[i].Anchor = &anchor{nodes[i].Path, versionOf(reply)}
+	}
+	return err
 }
 
 // describeNodes leaves the type of a node empty if another client has removed it.

@@ -42,6 +42,9 @@ type valuePage struct {
 	Expiry  string     `json:"expiry"`            // the reply to PEXPIRETIME
 	Opaque  bool       `json:"opaque,omitempty"`  // the console cannot read this type
 	Skipped bool       `json:"skipped,omitempty"` // see SkipLarge
+	May     rights     `json:"may"`
+
+	Anchors []anchor `json:"anchors,omitempty"` // of each row of a list
 
 	// Of a hash: the milliseconds that each row has left, or -1, or else why they are unknown.
 	FieldTTLs     []int64 `json:"field_ttls,omitempty"`
@@ -81,7 +84,7 @@ func (s *server) value(ctx context.Context, user credentials, in valueRequest) (
 			return page, err
 		})
 		if !errors.Is(err, errTooLarge) || count == 1 {
-			page.Node = owner.Addr
+			page.Node, page.May = owner.Addr, s.keyRights(user, in.DB, string(in.Key), page.Type)
 			return page, err
 		}
 	}
@@ -139,6 +142,10 @@ func readValue(c *conn, in valueRequest, count int64) (page valuePage, err error
 		err = readSet(c, in, count, &page)
 		return page, err
 	}
+	if typ == value.List {
+		err = readList(c, view, in, count, &page)
+		return page, err
+	}
 	page.Rows, page.Next, err = pageReaders[view.Paging](c, view, string(in.Key), in.Cursor, count)
 	return page, err
 }
@@ -182,6 +189,20 @@ func readSet(c *conn, in valueRequest, count int64, page *valuePage) error {
 	return err
 }
 
+// readList reads a page of elements with the anchor of each.
+func readList(c *conn, view value.View, in valueRequest, count int64, page *valuePage) error {
+	start, err := parseOffset(in.Cursor)
+	if err != nil {
+		return err
+	}
+	reply, err := readPage(c, view, string(in.Key), decimal(start), decimal(start+count))
+	page.Rows, page.Next = rankedRows(view, reply, start, count)
+	for i, row := range page.Rows {
+		page.Anchors = append(page.Anchors, anchor{row[0], versionOf(reply.Elems[i])})
+	}
+	return err
+}
+
 func decimal(n int64) string { return strconv.FormatInt(n, 10) }
 
 func parseOffset(cursor string) (int64, error) {
@@ -221,13 +242,19 @@ func readByRank(c *conn, view value.View, key, cursor string, count int64) (rows
 		return nil, "", err
 	}
 	reply, err := readPage(c, view, key, decimal(start), decimal(start+count))
+	rows, next = rankedRows(view, reply, start, count)
+	return rows, next, err
+}
+
+// rankedRows numbers the first count rows of a reply from start.
+func rankedRows(view value.View, reply resp.Value, start, count int64) (rows [][]string, next string) {
 	for i, row := range cells(reply.Texts(), len(view.Columns)-1) {
 		if int64(i) == count {
-			return rows, decimal(start + count), nil
+			return rows, decimal(start + count)
 		}
 		rows = append(rows, append([]string{decimal(start + int64(i))}, row...))
 	}
-	return rows, "", err
+	return rows, ""
 }
 
 func readByCursor(c *conn, view value.View, key, cursor string, count int64) (rows [][]string, next string, err error) {
