@@ -6,6 +6,7 @@ import {nameInput} from './edit.js';
 import * as fmt from './format.js';
 import {liveFeed, timeColumn} from './live.js';
 import {model, sum} from './model.js';
+import {offer} from './rights.js';
 import {editor} from './viewer.js';
 
 const maxChannels = 500;
@@ -96,7 +97,7 @@ export function pubsubPage(signal) {
     });
   };
   const form = h('form.row', {onsubmit}, kind, name, h('button.primary', 'Subscribe'), feed.stop,
-    model.overview.writes && h('button', {type: 'button', onclick: publish}, 'Publish…'));
+    offer('publish', h('button', {type: 'button', onclick: publish}, 'Publish…')));
   function listen(channel) {
     [kind.value, name.value] = [channel.shard ? 'shard' : 'channel', channel.name];
     form.requestSubmit();
