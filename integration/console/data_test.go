@@ -296,7 +296,7 @@ func (p dataPages) keepsTheListAndThePanelInAgreement() {
 
 func (p dataPages) samplesUntilMostMemoryIsExplained() {
 	p.n.Must("DEBUG", "POPULATE", 18_500, "small")
-	// The order of a scan depends on the node's hash seed, so the test looks for a name that comes late.
+	// The large key needs a name that the scan reaches late.
 	var late string
 	for i := 0; late == ""; i++ {
 		name := fmt.Sprint("large:", i)
@@ -309,6 +309,7 @@ func (p dataPages) samplesUntilMostMemoryIsExplained() {
 		require.Less(p.t, i, 1000)
 	}
 	p.n.Must("SETRANGE", late, 30<<20, "x")
+	p.n.Must("ACL", "SETUSER", "default", "-randomkey") // a random draw could find the key by chance
 	p.goTo("Memory")
 	p.see(".usage tbody tr:first-child", "large:*")
 	p.click(".usage button", "large:*")
