@@ -251,8 +251,9 @@ func TestShutdownDropsAScriptThatBecomesSlowLater(t *testing.T) {
 func TestDroppedScriptReachesNoScriptThatWaitsForItsKey(t *testing.T) {
 	t.Parallel()
 	s := form(t, 1, "event-loops", "4", "busy-reply-threshold", "0")[0]
+	other := s.dial() // before the script starts, because it may hold the loop that accepts connections
+	other.do("PING")
 	runner, operator, _ := startHeldScript(t, s)
-	other := s.dial()
 	other.send("EVAL", "redis.call('SET', KEYS[1], 1) redis.log(redis.LOG_WARNING, 'the other script') return redis.call('GET', 'k')", "1", "own")
 	s.awaitLog("the other script")
 	operator.send("SHUTDOWN", "NOSAVE")

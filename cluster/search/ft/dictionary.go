@@ -15,7 +15,7 @@ type Dictionary struct {
 
 type dictionaryEntry struct{ folded, word []byte }
 
-func (a dictionaryEntry) compare(b dictionaryEntry) int {
+func (a dictionaryEntry) compare(b dictionaryEntry) int { //nolint:unused // sortedSet calls it through its constraint
 	return cmp.Or(bytes.Compare(a.folded, b.folded), bytes.Compare(a.word, b.word))
 }
 
