@@ -201,7 +201,7 @@ func replOptions(v *config.Values) repl.Options {
 	o.DisableTCPNoDelay = v.ReplDisableTCPNodelay
 	o.MasterUser, o.MasterAuth = v.MasterUser, v.MasterAuth
 	if v.ClusterEnabled {
-		o.MasterAuth = host.PeerConfig(v).NodeCredentials().Password
+		o.MasterAuth, o.AuthOptional = host.PeerConfig(v).NodeCredentials().Password, v.MasterAuth == ""
 	}
 	o.BindSource = v.BindSourceAddr
 	o.ListenPort = int(v.Port)

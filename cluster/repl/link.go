@@ -377,7 +377,8 @@ func (l *link) introduce(send func([]byte) error, in *bufio.Reader, o *Options) 
 		if err != nil {
 			return err
 		}
-		if reply[0] == '-' {
+		needless := o.AuthOptional && reply == "-"+string(resp.ErrNoPassword)
+		if reply[0] == '-' && !needless {
 			return fmt.Errorf("Unable to AUTH to MASTER: %s", reply)
 		}
 	}

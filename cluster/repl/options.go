@@ -45,6 +45,7 @@ type Options struct {
 	DisableTCPNoDelay       bool          // repl-disable-tcp-nodelay
 
 	MasterUser, MasterAuth string // masteruser, masterauth
+	AuthOptional           bool   // MasterAuth is the node's own password, so a primary that needs none may refuse it
 	BindSource             string // bind-source-addr
 	ListenPort             int    // port, or tls-port with tls-replication
 	AnnounceIP             string // replica-announce-ip
