@@ -30,3 +30,20 @@ func TestNodesAnnounceTheirOnlyBindAddress(t *testing.T) {
 		}
 	}
 }
+
+func TestAMemberAnnouncesItsNewBindAddress(t *testing.T) {
+	t.Parallel()
+	c := proc.NewCluster(t)
+	for i := range 3 {
+		n := c.NewNode()
+		n.Host = fmt.Sprint("127.0.0.", 2+i)
+		n.Start()
+	}
+	c.Create(0)
+	moved := c.Nodes[2]
+	moved.Stop()
+	moved.Host = "127.0.0.9"
+	moved.Start()
+	c.AwaitAll("knows the new address", func(n *proc.Node) bool { return n.View(moved).Addr() == moved.Addr() })
+	c.AwaitHealthy(c.Nodes[0])
+}

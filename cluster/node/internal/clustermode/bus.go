@@ -52,6 +52,15 @@ func newWire(log *logging.Log, a *clusterAgent) *wire {
 	return w
 }
 
+// busSourceAddr returns the source address of the bus's connections, or "" for any. A node without cluster-announce-ip learns its
+// address from what its peers see, and the kernel could choose one on which the node does not listen.
+func busSourceAddr(v *config.Values) string {
+	if v.BindSourceAddr != "" || v.ClusterAnnounceIP != "" {
+		return v.BindSourceAddr
+	}
+	return boundIP(v.Bind)
+}
+
 // open listens on the bus port. Nothing is dialed or accepted before the agent starts.
 func (w *wire) open(v *config.Values, certs *tlsconf.Provider, guard busGuard, r *relay) error {
 	if busPort(v) > 65535 {
@@ -66,7 +75,7 @@ func (w *wire) open(v *config.Values, certs *tlsconf.Provider, guard busGuard, r
 		Locate:           w.agent.locate,
 		Seed:             host.RandomUint64(),
 		HandshakeTimeout: min(3*time.Second, max(NodeTimeout(v), time.Second)),
-		LocalAddr:        v.BindSourceAddr,
+		LocalAddr:        busSourceAddr(v),
 		Pulse:            host.PulseEvery,
 		OwnerPings:       true,
 	}

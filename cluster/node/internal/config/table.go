@@ -53,7 +53,7 @@ func directives() []*directive {
 			"Without a password, accept clients and new cluster bus peers from this host only."),
 		text("bind-source-addr", "", "", mutable, nil,
 			func(v *Values) *string { return &v.BindSourceAddr },
-			"Local address of outgoing connections. The cluster bus keeps the address it had at startup."),
+			"Local address of outgoing connections. The cluster bus keeps the address it had at startup; by default, that is the only bind address besides localhost, unless cluster-announce-ip is set."),
 		integer("socket-mark-id", "", number, 0, math.MaxUint32, 0, fixed|ignored,
 			func(v *Values) *int64 { return &v.SocketMarkID },
 			"Sockets are not marked for packet filters."),
