@@ -11,12 +11,14 @@ import (
 	"github.com/sextantdb/sextant/integration/proc"
 )
 
-// The nodes see each other's connections come from 127.0.0.1, as they would see another address of a host that has several.
+// defaultSourceAddr undoes the harness's setting. The kernel then chooses 127.0.0.1, as it may choose any address of a host that has several.
+var defaultSourceAddr = []string{"--bind-source-addr", ""}
+
 func TestNodesAnnounceTheirOnlyBindAddress(t *testing.T) {
 	t.Parallel()
 	c := proc.NewCluster(t)
 	for i := range 3 {
-		n := c.NewNode()
+		n := c.NewNode(defaultSourceAddr...)
 		n.Host = fmt.Sprint("127.0.0.", 2+i)
 		n.Start()
 		require.Contains(t, n.Do("CLUSTER", "NODES"), n.Addr()+"@")
@@ -35,7 +37,7 @@ func TestAMemberAnnouncesItsNewBindAddress(t *testing.T) {
 	t.Parallel()
 	c := proc.NewCluster(t)
 	for i := range 3 {
-		n := c.NewNode()
+		n := c.NewNode(defaultSourceAddr...)
 		n.Host = fmt.Sprint("127.0.0.", 2+i)
 		n.Start()
 	}
