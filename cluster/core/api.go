@@ -27,8 +27,8 @@ type Config struct {
 
 	// What others are told. IP may be empty until a peer tells us our address.
 	IP string
-	// BoundIP is the only address that the node listens on, or "". A new node takes it as its own, and a node that has it keeps it,
-	// whatever source address its peers see. A member that they know by another address, as behind NAT, still learns from them.
+	// BoundIP is the only address that the node listens on, or "". A new node takes it as its own until its peers see another,
+	// as they do behind NAT.
 	BoundIP string
 	Host    string
 	Port    uint16

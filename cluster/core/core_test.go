@@ -368,3 +368,12 @@ func TestReplicaWithOldDataDoesNotStand(t *testing.T) {
 		n.until(5*Second, "by the operator's word", func() bool { return n.server(0) == r })
 	}
 }
+
+func TestANodeBehindNATLearnsItsAddress(t *testing.T) {
+	cfg := DefaultConfig()
+	cfg.BoundIP = "172.20.0.2"
+	m, _ := New(cfg, Boot{}, 0)
+	require.Equal(t, cfg.BoundIP, m.me.row.IP)
+	m.youAre("10.9.0.1")
+	require.Equal(t, "10.9.0.1", m.me.row.IP)
+}

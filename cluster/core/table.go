@@ -414,8 +414,7 @@ func (m *Machine) joinCluster(p *peer, msg *bus.Msg) bool {
 // youAre learns my own address from another node, when none is announced. A loopback
 // address never replaces a real one: a neighbour on the same host sees that.
 func (m *Machine) youAre(ip string) {
-	announced := m.cfg.IP != "" || m.cfg.BoundIP != "" && m.cfg.BoundIP == m.me.row.IP
-	if ip == "" || announced || ip == m.me.row.IP {
+	if ip == "" || m.cfg.IP != "" || ip == m.me.row.IP {
 		return
 	}
 	if ip == "0.0.0.0" || ip == "::" || m.me.row.IP != "" && loopback(ip) && !loopback(m.me.row.IP) {

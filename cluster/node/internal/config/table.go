@@ -664,7 +664,7 @@ func directives() []*directive {
 			"Heartbeats follow cluster-node-timeout."),
 		text("cluster-announce-ip", "", "", mutable, nil,
 			func(v *Values) *string { return &v.ClusterAnnounceIP },
-			"Address announced to other nodes and clients. Without it, a new node announces its only bind address besides localhost, or else the address at which the others see it."),
+			"Address announced to other nodes and clients. Without it, a node announces the address at which the others see it. Except behind NAT, that is its bind address, if it has only one besides localhost."),
 		integer("cluster-announce-port", "", number, 0, 65535, 0, mutable,
 			func(v *Values) *int64 { return &v.ClusterAnnouncePort },
 			"Port announced to other nodes and clients; 0 announces port."),
