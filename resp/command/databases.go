@@ -95,6 +95,7 @@ func (c *Command) deniedDatabase(rules *acl.Selector, in Selection, argv [][]byt
 	if word := c.destinationWord(argv); forbids(word) {
 		return word, true
 	}
-	usesData := c.categories&(CatKeyspace|CatRead|CatWrite) != 0 || c.HasKeys() && c.Flags&PubSub == 0
+	plainExec := c.Flags&Queued != 0 && len(argv) == 1
+	usesData := c.categories&(CatKeyspace|CatRead|CatWrite) != 0 || c.HasKeys() && c.Flags&PubSub == 0 && !plainExec
 	return 0, usesData && !rules.MayAccess(in.DB)
 }

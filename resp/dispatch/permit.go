@@ -16,6 +16,9 @@ func (w *worker) permit(c *client, u *acl.User, cmd *command.Command, argv [][]b
 	if c.sess.Any(session.Multi) {
 		where = acl.InMulti
 	}
+	if cmd.Flags&command.Queued != 0 { // EXEC evaluates its conditions before a queued SELECT runs
+		in.DB = c.sess.DB()
+	}
 	if why := w.checkACL(&c.sess, u, in, w.permissionFor(c, u, cmd, argv), argv, where); why != acl.Allowed {
 		return calls.Denial(u, cmd, why)
 	}
