@@ -35,7 +35,7 @@ func (w *worker) note(class command.EventClass, event string, db int, key []byte
 		return
 	}
 	e := keyEvent{class: class, event: event, db: db, begin: len(w.names), end: len(w.names) + len(key)}
-	if wanted&command.EventSubkeys != 0 {
+	if class&(command.EventHash|command.EventSet) != 0 && wanted&command.EventSubkeys != 0 {
 		for _, field := range fields {
 			e.fields = append(e.fields, bytes.Clone(field))
 		}
