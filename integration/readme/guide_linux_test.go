@@ -121,6 +121,9 @@ func newTerminal(t *testing.T, installed string) *terminal {
 	require.NoError(t, os.Symlink(installed, filepath.Join(dir, "sextant")))
 	configure := captures("(?s)```sh\n(cat > /etc/sextant.*?)```", read(t, "docs/guide/setup.md"))
 	require.Len(t, configure, 1)
+	if installed != proc.Binary() { // the previous release needs these settings
+		configure[0] = strings.Replace(configure[0], "\nEOF", "\nmasterauth $PASSWORD\ncluster-announce-ip $ADDRESS\nEOF", 1)
+	}
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "configure"), []byte(configure[0]), 0o600))
 
 	stdin, input, err := os.Pipe()
