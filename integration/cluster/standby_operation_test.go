@@ -160,7 +160,7 @@ func TestAStandbyOfFewerShardsKeepsItsLimitAfterAFlush(t *testing.T) {
 	t.Parallel()
 	a, b := &site{archivedGrid: newArchivedGrid(t, 2)}, &site{archivedGrid: newArchivedGrid(t, 1)}
 	b.dir = a.dir
-	a.must("CONFIG SET maxmemory 16mb")
+	a.must("CONFIG SET maxmemory 19mb")
 	a.writeKeys("k", 200, 100_000)
 	a.follow()
 	b.must("CONFIG SET maxmemory 200mb")
