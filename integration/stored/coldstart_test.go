@@ -122,7 +122,7 @@ func readBusKeys(f *fixture) {
 
 // Only the fingerprint of the shutdown tells a restored snapshot from a stale one, which the replica's files would replace.
 func writeRestoredSnapshot(f *fixture) {
-	c := f.cluster(firstPort, 6, snapshots...).form().fill()
+	c := f.cluster(firstPort, 6, proc.Words(snapshots, "--appendonly", "no")...).form().fill()
 	c.recordData()
 	primary := c.primaryOf(tags[0])
 	replica := c.ReplicaOf(primary)
