@@ -23,6 +23,7 @@ import (
 	"github.com/sextantdb/sextant/store/feature"
 	"github.com/sextantdb/sextant/store/rdb"
 	"github.com/sextantdb/sextant/store/slot"
+	"github.com/sextantdb/sextant/store/value"
 )
 
 // Archive is a stored backup. Reading it takes memory for one value at a time.
@@ -212,7 +213,7 @@ func CountModules(modules map[string]int64) func(rdb.ModuleData) {
 }
 
 func (c *Contents) noteLevel(rec *rdb.Record) {
-	if rec.Blessed || rec.Value.TimedMembers() {
+	if rec.Blessed || rec.Value.TimedMembers() || rec.Value.Type == value.Suggestions {
 		c.Level = feature.Release012
 	}
 }

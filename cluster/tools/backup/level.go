@@ -22,7 +22,7 @@ func CheckLevel(ctx context.Context, c *session.Cluster, needed feature.Level, h
 		level := session.Vitals(info).Number("cluster_feature_level")
 		if level != 0 && level < int64(needed) { // only Sextant reports one
 			return session.Errorf("Nothing was changed. Upgrade or forget the other nodes.",
-				"%s has blessed keys or expiring set members, which need a release after %s on every node of the cluster", holder, feature.OldestPeer)
+				"%s has blessed keys or expiring set members, or suggestions, which need a release after %s on every node of the cluster", holder, feature.OldestPeer)
 		}
 	}
 	return nil
